@@ -10,7 +10,7 @@ from fencepost.findings.paths import relative_path
 
 _HEAD_OF_PAGE = re.compile(
     r"<!doctype html>\s*<html lang=\"en\">\s*(<head>\s*)?(<meta [^>]*>\s*)+"
-    r"<title>Fencepost: (passed|failed|valid|invalid|unknown)</title>"
+    r"<title>Fencepost: (?P<verdict>passed|failed|valid|invalid|unknown)</title>"
 )
 _NOT_UPLOADABLE = re.compile(r'[":<>|*?\r\n\\\ud800-\udfff]')
 """What Windows forbids in a name, and the bytes that are not UTF-8. ``upload-artifact`` refuses or garbles them."""
@@ -33,17 +33,24 @@ def require_replaceable(path: Path, is_report: Callable[[str], bool], option: st
 
     A report is known by its content, since it need not have a mark. A full disk leaves an empty file.
     """
-    if not os.path.lexists(path):
-        return
-    try:
-        is_ours = path.is_file() and (not path.stat().st_size or is_report(path.read_text(encoding="utf-8-sig")))
-    except OSError, UnicodeDecodeError:
-        is_ours = False
-    if not is_ours:
+    if os.path.lexists(path) and not file_holds(path, lambda text: not text or is_report(text)):
         advice = f"move that file, or give another directory with {option}"
         raise ConfigError(f"{relative_path(path)} is not a report of Fencepost; {advice}")
+
+
+def file_holds(path: Path, is_expected: Callable[[str], object]) -> bool:
+    """Return whether there is a readable file of such a text at this path."""
+    try:
+        return path.is_file() and bool(is_expected(path.read_text(encoding="utf-8-sig")))
+    except OSError, UnicodeDecodeError:
+        return False
 
 
 def is_page(text: str) -> bool:
     """Return whether any release has rendered this text as a report in HTML."""
     return bool(_HEAD_OF_PAGE.match(text))
+
+
+def is_green_page(text: str) -> bool:
+    head = _HEAD_OF_PAGE.match(text)
+    return head is not None and head["verdict"] in ("passed", "valid")

@@ -3,6 +3,7 @@
 import re
 
 from fencepost.base.text import markdown_code, markdown_text
+from fencepost.base.verdicts import Verdict
 from fencepost.findings import styles
 from fencepost.gate.report.presentation import group_lines
 from fencepost.gate.report.run import Run
@@ -15,6 +16,11 @@ _HEAD_OF_EVERY_RELEASE = re.compile(r"## Fencepost: (valid|invalid|unknown)\b")
 
 def is_report(text: str) -> bool:
     return bool(_HEAD_OF_EVERY_RELEASE.match(text))
+
+
+def is_green(text: str) -> bool:
+    head = _HEAD_OF_EVERY_RELEASE.match(text)
+    return head is not None and head[1] == Verdict.VALID.value
 
 
 def render(run: Run) -> str:

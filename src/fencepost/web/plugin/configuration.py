@@ -5,6 +5,7 @@ import re
 import shlex
 from collections.abc import Iterator
 from itertools import pairwise
+from pathlib import Path
 
 import pytest
 
@@ -57,8 +58,12 @@ def options_of(config: pytest.Config) -> Options:
     )
 
 
+def results_directory_of(config: pytest.Config) -> Path:
+    return Path(config.invocation_params.dir, config.getoption("fencepost_results") or DEFAULT_RESULTS)
+
+
 def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
-    directory = config.invocation_params.dir / (config.getoption("fencepost_results") or DEFAULT_RESULTS)
+    directory = results_directory_of(config)
     if directory.exists() and not directory.is_dir():
         raise ConfigError(f"{directory} is not a directory; give another one with --fencepost-results")
     return ReportOptions(

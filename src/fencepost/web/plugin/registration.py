@@ -10,11 +10,12 @@ from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import Options
 from fencepost.web.plugin.base_revision.respondent import RESPONDENT, register_respondent
 from fencepost.web.plugin.changed import WATCH
-from fencepost.web.plugin.configuration import options_of, report_options_of
+from fencepost.web.plugin.configuration import options_of, report_options_of, results_directory_of
 from fencepost.web.plugin.recording import RecordingHooks
 from fencepost.web.plugin.reporting import ReportingHooks
 from fencepost.web.plugin.second_pass import PLUGIN_NAME, REPORTING_PLUGIN, SecondPass
 from fencepost.web.reporting.acceptance import read_entries
+from fencepost.web.reporting.files import withdraw_green_reports
 from fencepost.web.service.launcher import running_service
 
 SOCKET_KEY = "fencepost_socket"
@@ -28,6 +29,9 @@ def register(config: pytest.Config) -> None:
     resources = contextlib.ExitStack()
     config.add_cleanup(resources.close)
     register_respondent(config)
+    if RESPONDENT not in config.stash:
+        with contextlib.suppress(OSError):  # the end of the run reports that it cannot write there
+            withdraw_green_reports(results_directory_of(config))
     try:
         options = options_of(config)
         if respondent := config.stash.get(RESPONDENT, None):

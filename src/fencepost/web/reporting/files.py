@@ -1,15 +1,23 @@
 """Writes the results directory, and updates the file of accepted findings."""
 
 from dataclasses import replace
+from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.findings.accepted import update_accepted
 from fencepost.findings.paths import relative_path
-from fencepost.findings.report_files import create_results_directory, require_replaceable
+from fencepost.findings.report_files import create_results_directory, file_holds, is_green_page, require_replaceable
 from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.web.reporting import fixes, json_report, page, regression_files
 from fencepost.web.reporting.acceptance import read_entries
 from fencepost.web.reporting.report import Report
+
+
+def withdraw_green_reports(directory: Path) -> None:
+    """Begin each run with this. If the run then fails or is killed, no report says that an earlier one has passed."""
+    for name, is_green in ((json_report.FILE_NAME, json_report.is_green), (page.FILE_NAME, is_green_page)):
+        if file_holds(directory / name, is_green):
+            (directory / name).unlink(missing_ok=True)  # another shard may begin at the same time
 
 
 def write_results(report: Report) -> Report:

@@ -15,6 +15,7 @@ from fencepost.web.data.retests import Bug
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.report import Report
+from fencepost.web.reporting.verdict import Status
 
 FILE_NAME = "web.json"
 
@@ -54,6 +55,10 @@ def render(report: Report) -> str:
         "caveats": sorted(map(one_line, results.caveats)),
     }
     return json.dumps(document, indent=1) + "\n"
+
+
+def is_green(text: str) -> bool:
+    return is_report(text) and json.loads(text)["status"] == Status.PASSED
 
 
 def is_report(text: str) -> bool:
