@@ -4,6 +4,7 @@ import contextlib
 import time
 from collections.abc import Iterator
 
+from fencepost.base.debuggers import end_of_last_stop
 from fencepost.base.patching.attributes import patch_permanently
 from fencepost.program.turns import TURN_TAKER
 
@@ -22,7 +23,7 @@ def time_standing_still() -> Iterator[None]:
 
     def time_ns() -> int:
         nonlocal is_running
-        is_running |= time.monotonic() > TURN_TAKER.resumed_at + PATIENCE_S
+        is_running |= time.monotonic() > max(TURN_TAKER.resumed_at, end_of_last_stop()) + PATIENCE_S
         return stopped_ns + time.monotonic_ns() - stopped_at_ns if is_running else stopped_ns
 
     with time_machine.travel(time.time()) as traveller:

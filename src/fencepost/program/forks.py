@@ -10,6 +10,7 @@ import traceback
 import warnings
 from collections.abc import Callable
 
+from fencepost.base.debuggers import wait_beyond_stops
 from fencepost.program.moments import at_moment, nth_return
 from fencepost.program.threads import at_once, in_two_threads
 
@@ -92,13 +93,17 @@ def child_ends_within(
     """
 
     def fork_and_continue() -> None:
-        in_a_copy(child)
-        then()
+        try:
+            in_a_copy(child)
+            then()
+        finally:
+            is_done.set()
 
     def pause() -> None:
         thread.start()
-        thread.join(MAX_PAUSE_S)
+        wait_beyond_stops(is_done.wait, MAX_PAUSE_S)
 
+    is_done = threading.Event()
     thread = threading.Thread(target=fork_and_continue)
     if at_moment(call, nth_return(number, function), pause):
         thread.join()

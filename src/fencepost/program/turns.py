@@ -17,6 +17,8 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager
 from multiprocessing.connection import Connection as Pipe
 
+from fencepost.base.debuggers import wait_beyond_stops
+
 CALL = "call"
 STATEMENT = "statement"
 COMMIT = "commit"
@@ -95,12 +97,14 @@ def in_turns(
 
 def await_point(pipe: Pipe, point: str, timeout_s: float) -> None:
     with contextlib.suppress(EOFError, OSError):  # the process has exited
-        while pipe.poll(timeout_s) and pipe.recv() != point:
+        while wait_beyond_stops(pipe.poll, timeout_s) and pipe.recv() != point:
             pass  # it has reached the point of an earlier turn, during which it had to wait
 
 
 def take_turns(function: Callable[[], object], pipe: Pipe, watchers: Iterable[Watcher]) -> None:
     TURN_TAKER.pipe = pipe
+    with contextlib.suppress(OSError):  # the program was started without one
+        sys.stdin = open(0, closefd=False)  # noqa: SIM115 - multiprocessing has closed it, but pdb needs it
     try:
         with contextlib.ExitStack() as stack:
             for watcher in watchers:

@@ -3,6 +3,7 @@
 import threading
 from collections.abc import Iterator
 
+from fencepost.base.debuggers import is_stopped
 from fencepost.base.host.thread_states import others_are_idle
 
 IDLE_POLL_S = 0.001
@@ -17,7 +18,7 @@ def poll_until_idle() -> Iterator[None]:
     idle_polls = 0
     while idle_polls < IDLE_POLLS_IN_A_ROW:
         yield
-        if others_are_idle():
+        if others_are_idle() and not is_stopped():
             idle_polls += 1
         else:
             idle_polls = 0

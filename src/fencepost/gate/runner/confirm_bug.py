@@ -15,6 +15,7 @@ import traceback
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from fencepost.base.debuggers import end_of_last_stop
 from fencepost.base.host.termination import exit_on_termination, kill_with_descendants
 from fencepost.base.notices import first_refusal
 from fencepost.base.patching.attributes import patch_permanently
@@ -140,7 +141,7 @@ def _judge(pid: int, recording: RecorderSettings, expectation: Expectation) -> i
 def _wait(pid: int, recording: RecorderSettings, expectation: Expectation) -> bool:
     """Return True once the process has exited, or False after a refusal, or once the last step hangs as expected."""
     deadline = math.inf
-    while time.monotonic() < deadline and not first_refusal():
+    while time.monotonic() < max(deadline, end_of_last_stop() + HANG_S) and not first_refusal():
         if _has_exited(pid):
             return True
         time.sleep(POLL_S)

@@ -8,9 +8,12 @@ from pathlib import Path
 
 from fencepost.base import notices
 from fencepost.base.call_sites import EMBEDDED_PACKAGE
+from fencepost.base.debuggers import address_of_debugger, noticing_stops
 from fencepost.base.errors import ConfigError
+from fencepost.base.patching.attributes import hold_until_exit
 from fencepost.program.refusals import EXIT_UNKNOWN, exit_if_refused
 from fencepost.sandbox import entry
+from fencepost.sandbox.endpoints import Endpoint
 from fencepost.sandbox.permit import Permit, inherited_permit
 from fencepost.sandbox.policy import Names, Policy
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
@@ -35,6 +38,7 @@ def enter_sandbox(*urls: str, allow_hosts: Names = (), allow_paths: Names = (), 
             print(f"error: {error}", file=sys.stderr)
             sys.exit(EXIT_UNKNOWN)
     entry.enter()
+    hold_until_exit(noticing_stops())
 
 
 def _begin_run(urls: list[ServerURL], policy: Policy) -> None:
@@ -47,9 +51,12 @@ def _begin_run(urls: list[ServerURL], policy: Policy) -> None:
     else:
         directory = tempfile.mkdtemp(prefix="reproducer-")
     postgres_urls = [url for url in urls if url.kind is ServerKind.POSTGRES]
+    servers = [endpoint for url in urls for endpoint in url.possible_endpoints()]
+    if debugger := address_of_debugger():
+        servers.append(Endpoint(*debugger))
     permit = Permit(
         directory=os.path.realpath(directory),
-        servers=tuple(endpoint for url in urls for endpoint in url.possible_endpoints()),
+        servers=tuple(servers),
         postgres_databases=tuple(url.database for url in postgres_urls if url.database) or None,
         policy=policy,
         has_options=False,
