@@ -12,11 +12,11 @@ from fencepost.sandbox.policy import Resource
 def _allow_what_tests_use(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Many check files leave a note for their test in ``tmp_path``, which is outside of their sandbox.
 
-    Some start Python or a shell, which only a recent kernel can confine.
+    Some start Python, a shell or a small tool, which only a recent kernel can confine.
     """
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(Resource.PATH.variable, str(tmp_path_factory.getbasetemp()))
-        patch.setenv(Resource.PROGRAM.variable, f"{sys.executable},sh")
+        patch.setenv(Resource.PROGRAM.variable, f"{sys.executable},sh,sleep,true")
         yield
 
 

@@ -1,7 +1,11 @@
 """Everything that is called real here is made by the test: a directory beside the temporary one, or a mock server."""
 
+import _sqlite3
 import asyncio
 import contextlib
+import csv
+import ctypes
+import fcntl
 import logging
 import logging.handlers
 import multiprocessing
@@ -18,6 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from sqlite3 import connect
 
+import apsw
 import psycopg
 import psycopg2
 import pytest
@@ -258,8 +263,100 @@ def test_ordinary_code_needs_no_exception(race, real):
 
     with contextlib.closing(handler):
         race(ordinary)
-    assert (real / "events.txt.1").read_text() == "paid\n"
-    assert (real / "app.log").read_text() == "paid"
+    assert {path.name for path in real.iterdir()} == {"app.db", "data", "__pycache__", ".coverage.host.1"}
+
+
+@pytest.mark.parametrize("name", ["orders.log", "logs/state.json"])
+def test_a_log_is_discarded_and_refused_if_it_is_read_again(race, real, name):
+    log = real / name
+    log.parent.mkdir(exist_ok=True)
+    log.write_text("not yet shipped")
+    assert race(lambda: log.write_text("")).complete
+    with refused(f"keeps data in the file {log}"):
+        race(lambda: log.write_text(log.read_text() + "!"))
+    assert log.read_text() == "not yet shipped"
+
+
+@pytest.mark.parametrize("delay", [False, True])
+def test_a_handler_logs_again_after_the_race(race, real, delay):
+    def log(text):
+        handler.handle(logging.makeLogRecord({"msg": text}))
+
+    file = real / "events.txt"
+    with contextlib.closing(logging.handlers.RotatingFileHandler(file, "a", 20, 1, delay=delay)) as handler:
+        assert race(lambda: log("long enough to rotate the file")).complete
+        log("after")
+    assert {path.name: path.read_text() for path in real.glob("events*")} == {"events.txt": "after\n"}
+
+
+THROUGH_AN_OPEN_FILE = {
+    "buffered": lambda file: partial(file.write, "ann,5"),
+    "csv": lambda file: partial(csv.writer(file).writerow, ["ann", 5]),
+    "descriptor": lambda file: partial(os.write, file.fileno(), b"ann,5"),
+    "truncate": lambda file: partial(file.truncate, 0),
+    "close": lambda file: lambda: file.closed or (file.write("ann,5"), file.close()),
+}
+
+
+@pytest.mark.parametrize("mode", ["a", "r+"])
+@pytest.mark.parametrize("write", THROUGH_AN_OPEN_FILE.values(), ids=THROUGH_AN_OPEN_FILE)
+def test_a_write_through_an_open_file_does_not_reach_it(race, real, mode, write):
+    with (real / "data").open(mode) as file:
+        file.seek(0, os.SEEK_END)
+        file.write(", before")
+        with pytest.raises(fencepost.Inconclusive, match=rf"already open; .*allow_paths=\['{real}/data'\]"):
+            race(write(file))
+    assert (real / "data").read_text() == "precious, before"
+
+
+def test_an_open_file_works_as_before_after_a_race(race, real):
+    with (real / "data").open("r+") as file, (real / "app.log").open("a") as log:
+        assert race(lambda: (os.pread(file.fileno(), 8, 0), print("paid", file=log))).complete
+        assert (file.read(), os.get_inheritable(file.fileno())) == ("precious", False)
+        file.write(", after")
+        log.write("after")
+        assert race(lambda: file.write("!"), allow_paths=[real / "data"]).complete
+    assert (real / "data").read_text().startswith("precious, after!")
+    assert (real / "app.log").read_text() == "after"
+
+
+def test_a_race_keeps_the_lock_on_an_open_file(race, real):
+    with (real / "data").open("a") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        race()
+        take = "import fcntl, sys; fcntl.lockf(open(sys.argv[1], 'a'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
+        assert (
+            b"BlockingIOError"
+            in subprocess.run([sys.executable, "-c", take, file.name], capture_output=True, check=False).stderr
+        )
+
+
+@pytest.mark.usefixtures("untouched")
+def test_an_open_connection_of_another_thread_may_only_read(race, real):
+    with ThreadPoolExecutor(1) as pool:  # as in aiosqlite
+        db = pool.submit(_sqlite3.connect, real / "app.db", isolation_level=None).result()
+        assert race(lambda: pool.submit(lambda: db.execute("SELECT * FROM account").fetchall()).result()).complete
+        with refused("app.db"):
+            race(lambda: pool.submit(lambda: db.cursor().execute(PAY)).result())
+        pool.submit(db.close).result()
+
+
+@pytest.mark.usefixtures("untouched")
+def test_an_attached_database_and_one_of_apsw_may_only_be_read(race, real):
+    with contextlib.closing(connect(":memory:", isolation_level=None, check_same_thread=False)) as db:
+        db.execute("ATTACH ? AS app", [str(real / "app.db")])
+        with refused("app.db"):
+            race(lambda: db.execute(PAY))
+    with contextlib.closing(apsw.Connection(str(real / "app.db"))) as db, refused("app.db"):
+        race(lambda: db.execute(PAY))
+
+
+@pytest.mark.usefixtures("untouched")
+def test_a_call_through_ctypes_is_refused_unless_it_is_named(race, real):
+    libc = ctypes.CDLL(None)
+    with refused(r"uses ctypes; .*allow_programs=\['ctypes'\]"):
+        race(lambda: libc.truncate(bytes(real / "data"), 0))
+    assert race(lambda: libc.getpid(), allow_programs=["ctypes"]).complete
 
 
 def test_a_server_of_the_test_is_reached(race, server):
@@ -374,6 +471,31 @@ def test_a_project_and_a_home_in_the_temporary_directory_are_real(tmp_path):
         check=False,
     )
     assert done.returncode == 0, done.stdout
+
+
+PRINTING = """
+import logging, sqlite3, fencepost
+
+def test_race(tmp_path):
+    def actor():
+        sqlite3.connect(path).execute("SELECT * FROM t").fetchall()
+        logging.warning("an actor speaks")
+
+    with fencepost.sqlite(path := tmp_path / "test.db"):
+        sqlite3.connect(path).execute("CREATE TABLE t (x)")
+        fencepost.race(actor, actor)
+"""
+
+
+@pytest.mark.integration
+def test_the_output_of_pytest_may_go_to_a_real_file(tmp_path):
+    (tmp_path / "pyproject.toml").touch()
+    (tmp_path / "test_it.py").write_text(PRINTING)
+    with (tmp_path / "output").open("w") as output:
+        done = subprocess.run(
+            [sys.executable, "-m", "pytest", "-o", "log_cli=1"], cwd=tmp_path, stdout=output, check=False
+        )
+    assert (done.returncode, "an actor speaks" in (tmp_path / "output").read_text()) == (0, True)
 
 
 @pytest.mark.integration

@@ -20,44 +20,13 @@ import pytest
 import redis
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.host import changed_environment
-from fencepost.base.notices import Inbox, Topic
-from fencepost.base.patching.attributes import patched
 from fencepost.sandbox.endpoints import Endpoint
-from fencepost.sandbox.entry import watching_process
-from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
-from tests.sandbox.support import create_real_files, sandbox_in_this_process, silent_server
+from tests.sandbox.support import create_real_files, silent_server
 
 pytestmark = [pytest.mark.unit, pytest.mark.essential]
 
 # ruff: noqa: S603, S605, S607 - the sandbox is to stop these commands
-
-
-@pytest.fixture
-def own(tmp_path, monkeypatch):
-    (tmp_path / "own").mkdir()
-    monkeypatch.chdir(tmp_path / "own")
-    return tmp_path / "own"
-
-
-@pytest.fixture
-def refusals(own):
-    """A function that returns what this process has reported as refused."""
-    with contextlib.closing(Inbox(str(own))) as inbox, changed_environment(inbox.environment):
-        yield lambda: [notice.text for notice in inbox.receive() if notice.topic is Topic.REFUSED]
-
-
-@pytest.fixture
-def sandboxed(own):
-    @contextlib.contextmanager
-    def sandboxed(*, root_pid=None, **options):
-        permit = Permit(directory=str(own), **options)
-        sandbox = sandbox_in_this_process(permit, *[root_pid] if root_pid else [])
-        with patched(tempfile, "tempdir", str(own)), watching_process(sandbox):
-            yield
-
-    return sandboxed
 
 
 def query(database, *statements, **options):
@@ -119,6 +88,37 @@ def test_a_write_is_refused_with_its_line_its_path_and_the_remedy(sandboxed, rea
 def test_a_neighbor_of_an_allowed_path_is_refused(sandboxed, real):
     with sandboxed(policy=Policy.of(paths=real / "note")), pytest.raises(ConfigError):
         (real / "notes").write_text("")
+
+
+def save_atomically(directory):
+    with tempfile.NamedTemporaryFile(dir=directory, delete=False) as file:
+        os.replace(file.name, directory / "state.json")
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        save_atomically,
+        lambda directory: [(directory / name).touch() for name in ("state.lock", "state.json")],
+        lambda directory: (directory / "a" / "b" / "c").mkdir(parents=True),
+        lambda directory: os.makedirs(directory / "a" / "b" / "c"),
+    ],
+    ids=["random name", "lock", "mkdir", "makedirs"],
+)
+def test_the_exception_that_a_refusal_names_is_enough(sandboxed, tmp_path, write):
+    directory = create_real_files(tmp_path / "data")
+    with sandboxed(), pytest.raises(ConfigError) as refusal:
+        write(directory)
+    named = str(refusal.value).rpartition("--allow-path ")[2]
+    assert named.startswith(str(directory))
+    with sandboxed(policy=Policy.of(paths=named)):
+        write(directory)
+
+
+def test_a_refusal_never_advises_to_open_the_whole_project(sandboxed, real, monkeypatch):
+    monkeypatch.setattr("fencepost.sandbox.audit.START_DIRECTORY", str(real))
+    with sandboxed(), pytest.raises(ConfigError, match=f"--allow-path {real}/new$"):
+        (real / "new").touch()
 
 
 def test_an_allowed_path_can_be_changed(sandboxed, tmp_path):

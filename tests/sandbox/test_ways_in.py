@@ -137,7 +137,7 @@ def test_the_kernel_confines_a_program_and_the_report_says_so(project, real, ser
     assert "mine.py:2: the code starts rm, which runs in the sandbox" in "\n".join(written(project)["warnings"])
 
 
-@needs_kernel
+@pytest.mark.skipif(kernel.landlock_version() < kernel.PORTS_SINCE, reason="the kernel cannot confine C code")
 def test_the_kernel_confines_c_code_and_its_error_points_to_the_sandbox(project, real):
     in_c = f"""
         libc = ctypes.CDLL(None, use_errno=True)
@@ -148,6 +148,28 @@ def test_the_kernel_confines_c_code_and_its_error_points_to_the_sandbox(project,
     done = check(project)
     assert done.returncode == 2
     assert "the code runs in a sandbox; if it must reach something outside of the run, pass --allow-path" in done.stdout
+
+
+@pytest.mark.parametrize("version", ["0", "2"])
+def test_c_code_that_the_kernel_cannot_confine_is_named_in_one_message(project, real, monkeypatch, version):
+    monkeypatch.setenv(kernel.LIMIT_VARIABLE, version)
+    write(project, f"libc.truncate(b'{real}/notes', 0)", top="libc = ctypes.CDLL(None)\nimport apsw")
+    done = check(project)
+    assert done.returncode == 2
+    assert "mine.py:2: the sandbox stops code that uses ctypes and apsw; " in done.stdout
+    options = done.stdout.partition(", or pass ")[2].splitlines()[0].split()
+    write(project, "libc.getpid()", top="libc = ctypes.CDLL(None)\nimport apsw")
+    assert check(project, *options).returncode == 0
+
+
+def test_a_cache_in_the_home_directory_needs_no_exception(project, real, monkeypatch):
+    monkeypatch.setenv("HOME", str(real))
+    monkeypatch.delenv("MPLCONFIGDIR", raising=False)
+    top = "import matplotlib.font_manager, pathlib; assert pathlib.Path('~/notes').expanduser().read_text()"
+    write(project, top=top)
+    done = check(project, "--allow-program", "fc-list")
+    assert done.returncode == 0
+    assert "the code writes to ~/.cache/matplotlib, of which it has a copy" in written(project)["warnings"][0]
 
 
 @needs_kernel

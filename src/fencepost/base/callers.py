@@ -9,7 +9,7 @@ from types import FrameType
 
 from fencepost.base.call_sites import EMBEDDED_PACKAGE, INSTALLED_PACKAGES, current_frames, frames_from
 
-_START_DIRECTORY = os.getcwd()
+START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""
 
 _FENCEPOST = str(Path(__file__).parents[1]) + os.sep
@@ -87,4 +87,4 @@ def _is_infrastructure(frame: FrameType) -> bool:
 
 def _location(frame: FrameType, line: int) -> str:
     _, _, file = frame.f_code.co_filename.rpartition(INSTALLED_PACKAGES)
-    return f"{file.removeprefix(_START_DIRECTORY + os.sep)}:{line}"
+    return f"{file.removeprefix(START_DIRECTORY + os.sep)}:{line}"

@@ -58,6 +58,14 @@ def running_item() -> pytest.Item | None:
     return None
 
 
+def descriptors_of_terminal(config: pytest.Config) -> list[int]:
+    """Return the descriptors at which pytest keeps the real standard streams while it captures those."""
+    manager = config.pluginmanager.get_plugin("capturemanager")
+    capturing = manager and PYTEST.get(manager, "_global_capturing")
+    streams = (capturing.out, capturing.err) if capturing else ()
+    return [stream.targetfd_save for stream in streams if hasattr(stream, "targetfd_save")]
+
+
 def base_temporary_directory(config: pytest.Config) -> str | None:
     """Return the real path of the parent of ``tmp_path``, if it exists. The public method would create it."""
     if not config.pluginmanager.has_plugin("tmpdir"):

@@ -141,6 +141,12 @@ def without_secrets(text: str) -> str:
     return text
 
 
+def holds_secret(content: bytes) -> bool:
+    """Return whether a file has something that ``without_secrets`` would hide."""
+    text = content.decode(errors="surrogateescape")
+    return without_secrets(text) != text
+
+
 def _beginning_in(text: str, secret: str) -> str:
     """Return the longest beginning of a secret that occurs in a text, or "" if that could be something else."""
     length = 0

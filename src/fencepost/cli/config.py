@@ -6,17 +6,17 @@ so the command line overrides them, and argparse converts and validates both ali
 
 import argparse
 import os
-import tomllib
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from difflib import get_close_matches
-from pathlib import Path
 
 from fencepost.base.errors import ConfigError
-from fencepost.findings.paths import find_pyproject
+from fencepost.base.project import as_list, find_pyproject, read_settings
 
 TYPO_SIMILARITY = 0.8  # stricter than the default of difflib, which suggests unrelated keys
 LIST_KEYS = ("allow_host", "allow_path", "allow_program", "files", "known")
+RETIRED_KEYS = ("block_network",)
+"""Projects have stored these. They are ignored, since what they have asked for always holds."""
 SHARED_KEYS = ("allow_host", "allow_path", "allow_program", "database")
 """These keys control what a file may reach, so other commands use them too. The rest apply only to ``gate``."""
 
@@ -45,14 +45,16 @@ def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
     actions = {_normalize(name): action for name, action in gate_arguments.items()}
     values: dict[str, object] = {}
     lists: dict[str, list[str]] = {}
-    for key, value in _read_table(path).items():
+    for key, value in read_settings(path).items():
         name = key.replace("-", "_")
+        if name in RETIRED_KEYS:
+            continue
         if name not in actions:
             raise ConfigError(f"{path}: unknown option {key!r} in [tool.fencepost]{_suggestion(name, actions)}")
         if problem := _find_problem(name, value, actions[name]):
             raise ConfigError(f"{path}: invalid value for {key!r} in [tool.fencepost]: {problem}")
         if name in LIST_KEYS:
-            lists[name] = _as_list(value)
+            lists[name] = as_list(value)
         else:
             # argparse applies the ``type`` of an option to its default only if that is a string.
             values[actions[name].dest] = value if isinstance(value, bool) else str(value)
@@ -62,26 +64,6 @@ def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
     lists["known"] = [os.path.relpath(project / name) for name in lists.get("known", [])]
     lists["allow_path"] = [str(project / os.path.expanduser(name)) for name in lists.get("allow_path", [])]
     return ProjectConfig(str(project), files, {**values, **lists})
-
-
-def _read_table(path: Path) -> Mapping[str, object]:
-    try:
-        document = tomllib.loads(path.read_text(encoding="utf-8-sig"))  # some editors on Windows write a BOM
-    except OSError as error:
-        raise ConfigError(f"cannot read {path}: {error.strerror}") from None
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise ConfigError(f"{path}: invalid TOML: {error}") from None
-    tools = document.get("tool", {})
-    if not isinstance(tools, dict):
-        raise ConfigError(f"{path}: tool must be a table; put the options below a [tool.fencepost] line")
-    if "fencepost" not in tools:
-        if misspelled := get_close_matches("fencepost", tools, n=1):
-            raise ConfigError(f"{path}: unknown table [tool.{misspelled[0]}]; did you mean [tool.fencepost]?")
-        return {}
-    table = tools["fencepost"]
-    if not isinstance(table, dict):
-        raise ConfigError(f"{path}: tool.fencepost must be a table; put the options below a [tool.fencepost] line")
-    return table
 
 
 def _normalize(option: str) -> str:
@@ -113,10 +95,3 @@ def _find_problem(name: str, value: object, action: argparse.Action) -> str | No
         except ValueError:
             return f"{value!r} is not a valid number for this option"
     return None
-
-
-def _as_list(value: object) -> list[str]:
-    """Accept a list, a single value, or a table. Only the keys of a table count: its values are notes for people."""
-    if isinstance(value, list | dict):
-        return [str(item) for item in value]
-    return [str(value)]

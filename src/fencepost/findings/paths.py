@@ -43,12 +43,3 @@ def portable_path(path: str, root: Path) -> str:
     file = Path(path)
     import_root = next((parent for parent in file.parents if not (parent / "__init__.py").exists()), file.parent)
     return str(file.relative_to(import_root))
-
-
-def find_pyproject() -> Path | None:
-    current = Path.cwd()
-    for directory in (current, *current.parents):
-        path = directory / "pyproject.toml"
-        if path.is_file():
-            return path
-    return None

@@ -6,20 +6,19 @@ import os
 import re
 import sys
 import tempfile
-import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 import psutil
 
-from fencepost.base.errors import ConfigError
+from fencepost.base.project import PROJECT_FILE
 from fencepost.postgres_proxy.proxy import PostgresProxy
+from fencepost.sandbox.configuration import with_project
 from fencepost.sandbox.endpoints import Endpoint
-from fencepost.sandbox.policy import Policy, Resource
+from fencepost.sandbox.policy import Policy
 
 BYTECODE_OR_COVERAGE = re.compile(r"/__pycache__(/|$)|/\.coverage(\.[^/]*)?$")
-_PROJECT_FILE = "pyproject.toml"
 
 
 @dataclass(frozen=True)
@@ -29,10 +28,13 @@ class OwnPostgres:
     name: str
     proxy: Endpoint
     server: Endpoint
+    role: str | None
+    """The only one as which the actors may log in, if the others may have privileges beyond this database."""
 
     @classmethod
-    def behind(cls, proxy: PostgresProxy, name: str) -> OwnPostgres:
-        return cls(name, *(Endpoint.of_postgres(each.host, each.port) for each in (proxy.address, proxy.upstream)))
+    def behind(cls, proxy: PostgresProxy, name: str, role: str | None = None) -> OwnPostgres:
+        near, far = (Endpoint.of_postgres(each.host, each.port) for each in (proxy.address, proxy.upstream))
+        return cls(name, near, far, role)
 
 
 own_databases: list[OwnPostgres | str] = []
@@ -54,18 +56,21 @@ class Surroundings:
     def __init__(self) -> None:
         self.temporary = os.path.realpath(tempfile.gettempdir())
         self._basetemp: str | None = None
+        self.output_descriptors = [1, 2]
+        """Where the output of the process goes, which may be a real file."""
         starts = []
         if "pytest" in sys.modules:
             from fencepost.base import pytest_private  # noqa: PLC0415 - a race does not need pytest
 
             if item := pytest_private.running_item():
                 self._basetemp = pytest_private.base_temporary_directory(item.config)
+                self.output_descriptors += pytest_private.descriptors_of_terminal(item.config)
                 starts = [item.config.rootpath, item.config.invocation_params.dir, item.path.parent]
         if not starts:  # `sys.path` begins with the directory of the script, or that in which `python -m` has started
             starts = [*map(Path, filter(None, sys.path[:1])), *filter(_is_checkout, _upwards(Path.cwd()))]
         starts = [each.resolve() for each in starts]
         checkouts = [each for start in starts for each in _upwards(start) if _is_checkout(each)]
-        self._project_file = next(filter(os.path.isfile, (each / _PROJECT_FILE for each in checkouts)), None)
+        self._project_file = next(filter(os.path.isfile, (each / PROJECT_FILE for each in checkouts)), None)
         real = map(str, (*starts, *checkouts, _first_home()))
         self._real = {each for each in real if each.startswith(f"{self.temporary}/")}
 
@@ -77,31 +82,7 @@ class Surroundings:
 
     def extend(self, policy: Policy) -> Policy:
         """Add what ``[tool.fencepost]`` and the environment allow."""
-        names = policy.names
-        if file := self._project_file:
-            try:
-                configured = _configured(file, file.read_text(encoding="utf-8-sig"))
-            except (OSError, UnicodeDecodeError) as error:
-                raise ConfigError(f"cannot read {file}: {error}") from None
-            names = {resource: [*names[resource], *configured[resource]] for resource in names}
-        return Policy.of(*names.values()).with_environment()
-
-
-@functools.lru_cache(maxsize=1)  # parsing takes as long as several schedules
-def _configured(file: Path, text: str) -> dict[Resource, list[str]]:
-    try:
-        tools = tomllib.loads(text).get("tool", {})
-    except tomllib.TOMLDecodeError as error:
-        raise ConfigError(f"{file}: invalid TOML: {error}") from None
-    table = tools.get("fencepost", {}) if isinstance(tools, dict) else None
-    if not isinstance(table, dict):
-        raise ConfigError(f"{file}: tool.fencepost must be a table; put the options below a [tool.fencepost] line")
-    names = {}
-    for resource in Resource:
-        value = table.get(f"allow-{resource}", table.get(f"allow_{resource}", []))
-        names[resource] = list(map(str, value if isinstance(value, list | dict) else [value]))
-    names[Resource.PATH] = [str(file.parent / os.path.expanduser(name)) for name in names[Resource.PATH]]
-    return names
+        return with_project(policy, self._project_file).with_environment()
 
 
 @functools.cache
@@ -115,7 +96,7 @@ def _upwards(directory: Path) -> tuple[Path, ...]:
 
 
 def _is_checkout(directory: Path) -> bool:
-    return any(os.path.exists(f"{directory}/{name}") for name in (_PROJECT_FILE, ".git"))
+    return any(os.path.exists(f"{directory}/{name}") for name in (PROJECT_FILE, ".git"))
 
 
 def _is_within(path: str, directory: str) -> bool:

@@ -1,46 +1,40 @@
 """Stops the actors of a race, its ``check`` and its ``reset`` before they reach anything that the test does not own.
 
 A race runs in the user's process, from which no restriction of the kernel could be lifted again. So this has only the
-sandbox's layer in Python. And unlike a run, the process may have real connections open, so their use is checked, too.
+sandbox's layer in Python. And unlike a run, the process may have real connections and files open, so their use is
+checked, too; see ``open_files`` for the latter.
 """
 
-import _sqlite3
 import contextlib
 import functools
-import logging
 import os
 import posix
 import socket
-import sqlite3
 import ssl
 import sys
 import weakref
 from collections.abc import Callable, Iterator
-from types import FrameType, ModuleType
+from dataclasses import replace
 from typing import Any, NoReturn
 
 from fencepost.base.call_sites import frames_from
 from fencepost.base.callers import calling_line
-from fencepost.base.heap import instances_of
-from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor
 from fencepost.base.patching.attributes import patched, set_in_c_class
-from fencepost.base.patching.builtins import audited_frame, like_builtin
+from fencepost.base.patching.builtins import audited_frame
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.postgres import Destination
 from fencepost.races.helpers import following_handoffs, works_for_actors
+from fencepost.races.open_files import guarding_open_files
 from fencepost.races.ownership import BYTECODE_OR_COVERAGE, OwnPostgres, Surroundings, own_databases
-from fencepost.sandbox.audit import Handlers, Sandbox, full_path, opening_by_full_path, real_path
+from fencepost.sandbox.audit import SQLITE_SUFFIXES, Handlers, Sandbox, opening_by_full_path, real_path
 from fencepost.sandbox.confinement import Confinement
-from fencepost.sandbox.databases import Authorizer
-from fencepost.sandbox.diversion import diverter
-from fencepost.sandbox.endpoints import Endpoint, postgres_endpoints
+from fencepost.sandbox.databases import authorizing_new_connections
+from fencepost.sandbox.endpoints import Endpoint
 from fencepost.sandbox.listeners import TABLE_BYTES, Listeners
-from fencepost.sandbox.logs import is_log
 from fencepost.sandbox.permit import Breach, Permit
 from fencepost.sandbox.policy import Policy, Resource
 from fencepost.sandbox.runs import RunSandbox
 from fencepost.schedules.executions import Inconclusive
-from fencepost.storage.sqlite.connections import RoutedConnection, files_of
 
 _ADVICE = {
     Resource.HOST: "replace the call with a fake",
@@ -52,9 +46,6 @@ _DESCRIBING_MODULES = ("ctypes.util", "platform", "uuid")
 _SOCKET: Any = next(each for each in socket.SocketType.__subclasses__() if each.__module__ == "socket")
 """The real ``socket.socket``. A test may have replaced that name in order to forbid connections."""
 
-_SQLITE_FILES = ("", "-journal", "-wal", "-shm")
-_SQLITE_HEADER = b"SQLite format 3\0"
-
 
 class _Insisted(BaseException):
     """Ends an actor that has swallowed a refusal, and might otherwise retry forever."""
@@ -63,15 +54,18 @@ class _Insisted(BaseException):
 class RaceSandbox(RunSandbox):
     def __init__(self, policy: Policy) -> None:
         self._surroundings = Surroundings()
-        self._postgres = [each for each in own_databases if isinstance(each, OwnPostgres)]
+        postgres = [each for each in own_databases if isinstance(each, OwnPostgres)]
         permit = Permit(
             directory=os.devnull,  # `may_change` knows the temporary directories, which may have gaps
-            paths=tuple(each + suffix for each in own_databases if isinstance(each, str) for suffix in _SQLITE_FILES),
-            servers=tuple(each.proxy for each in self._postgres),
+            paths=tuple(each + suffix for each in own_databases if isinstance(each, str) for suffix in SQLITE_SUFFIXES),
+            servers=tuple(each.proxy for each in postgres),
+            postgres_databases=tuple(each.name for each in postgres) or None,
             policy=self._surroundings.extend(policy),
         )
         listeners = Listeners(os.getpid(), bytearray(TABLE_BYTES))
         super().__init__(permit, self._refuse, os.getpid(), listeners, Confinement())
+        self.postgres_servers = {way: each.server for each in postgres for way in (each.proxy, each.server)}
+        self.postgres_roles = {each.name: each.role for each in postgres if each.role}
         self._refusal: str | None = None
         self._is_watching = False  # a connection may keep its authorizer after the race
         self._checked: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -81,7 +75,7 @@ class RaceSandbox(RunSandbox):
         """In the end, raise the refusal if there was one. Whatever else the race has found is a consequence."""
         with contextlib.ExitStack() as stack:
             stack.enter_context(following_handoffs())
-            self._watch_sqlite(stack)
+            stack.enter_context(authorizing_new_connections(self))
             with patched(socket, "socket", _SOCKET):
                 stack.enter_context(super().watching())
             for owner, names in ((_SOCKET, ("send", "sendall", "sendmsg")), (ssl.SSLSocket, ("send", "write"))):
@@ -94,7 +88,8 @@ class RaceSandbox(RunSandbox):
                 stack.enter_context(opening_by_full_path())
             stack.enter_context(patched(self, "_is_watching", value=True))
             try:
-                yield
+                with guarding_open_files(self, self._surroundings.output_descriptors, self._note_refusal):
+                    yield
             except Exception, _Insisted:
                 self.raise_if_refused()
                 raise
@@ -114,11 +109,15 @@ class RaceSandbox(RunSandbox):
     def _refuse(self, breach: Breach) -> NoReturn:
         if self._refusal is not None:
             raise _Insisted(self._refusal)
+        self._note_refusal(replace(breach, line=breach.line or calling_line()))
+        raise Inconclusive(self._refusal)
+
+    def _note_refusal(self, breach: Breach) -> None:
         remedy = breach.advice
         if resource := breach.resource:
-            remedy = f"{remedy or _ADVICE[resource]}, or pass {resource.parameter}=[{breach.name!r}] to race()"
-        self._refusal = f"{calling_line()}: a race repeats its code, so it stops code that {breach.action}; {remedy}"
-        raise Inconclusive(self._refusal)
+            remedy = f"{remedy or _ADVICE[resource]}, or pass {resource.parameter}={list(breach.names)!r} to race()"
+        message = f"a race repeats its code, so it stops code that {breach.action}; {remedy}"
+        self._refusal = self._refusal or (f"{breach.line}: {message}" if breach.line else message)
 
     def _checking(self, owner: type, name: str, check: Callable[[Any], None]) -> patched:
         return patched(owner, name, self._checked_first(getattr(owner, name), check))
@@ -147,53 +146,6 @@ class RaceSandbox(RunSandbox):
         is_cached = sys.pycache_prefix and real_path.startswith(os.path.join(os.path.realpath(sys.pycache_prefix), ""))
         return bool(is_cached or BYTECODE_OR_COVERAGE.search(real_path))
 
-    def check_file(self, real_path: str, verb: str = "writes") -> None:
-        if self.applies() and not self.may_change(real_path) and not any(map(_keeps_log, frames_from(audited_frame()))):
-            super().check_file(real_path, verb)
-
-    def on_write(self, path: str) -> None:
-        if not is_log(real_path(path)):
-            super().on_write(path)
-
-    def on_change(self, event: str, *arguments: Any) -> None:
-        if event != "os.mkdir" or not is_log(real_path(full_path(arguments[0], arguments[2]))):
-            super().on_change(event, *arguments)
-
-    # SQLite
-
-    def _watch_sqlite(self, stack: contextlib.ExitStack) -> None:
-        """Enter this before ``RunSandbox.watching``, whose authorizer for a new connection then replaces this one."""
-        for module in (sqlite3, sqlite3.dbapi2):
-            stack.enter_context(patched(module, "connect", self._authorizing(module.connect)))
-        for name, module in list(sys.modules.items()):  # after `from sqlite3 import connect`
-            if type(module) is ModuleType and name != "_sqlite3" and vars(module).get("connect") is _sqlite3.connect:
-                stack.enter_context(patched(module, "connect", diverter(self._authorizing(_sqlite3.connect))))
-        if not any(map(self._is_real_database, open_descriptors())):  # the search of the heap is slow
-            return
-        for connection in instances_of(_sqlite3.Connection):
-            with contextlib.suppress(sqlite3.Error):  # it is closed, or only its own thread can use it
-                if real := [path for path in files_of(connection) if path and not self.may_change(path)]:
-                    connection.set_authorizer(Authorizer(self, {"main": real[0]}))
-                    stack.callback(_remove_authorizer, connection)
-
-    def _is_real_database(self, descriptor: int) -> bool:
-        path = path_of_descriptor(descriptor)
-        with contextlib.suppress(OSError):  # it is not open for reading
-            if os.path.isfile(path) and not self.may_change(path):
-                # Do not open the file again: closing it would release the locks of this process.
-                return posix.pread(descriptor, len(_SQLITE_HEADER), 0) == _SQLITE_HEADER
-        return False
-
-    def _authorizing(self, connect: Callable[..., Any]) -> Callable[..., Any]:
-        @functools.wraps(connect)
-        def connect_and_authorize(*arguments: Any, **options: Any) -> Any:
-            connection = connect(*arguments, **options)
-            if self.applies() and not isinstance(connection, RoutedConnection):  # that raises `STATEMENT_EVENT`
-                connection.set_authorizer(Authorizer(self))
-            return connection
-
-        return like_builtin(connect_and_authorize)
-
     # Servers
 
     def owns(self, endpoint: Endpoint, kind: int = socket.SOCK_STREAM) -> bool:
@@ -209,17 +161,6 @@ class RaceSandbox(RunSandbox):
                 sender.close()  # libraries do that only after an OSError, and the ResourceWarning could fail a test
             raise
 
-    def check_postgres(self, destination: Destination) -> None:
-        if not self.applies():
-            return
-        for endpoint in postgres_endpoints(destination):
-            own = [each for each in self._postgres if each.proxy.covers(endpoint) or each.server.covers(endpoint)]
-            if not own:
-                self.check_endpoint(endpoint)
-            elif all(each.name != destination.database for each in own) and not self.permit.allows(own[0].server):
-                action = f"connects to the database {destination.database} at {own[0].server}"
-                self.refuse(Breach(action, Resource.HOST, str(own[0].server), advice="use the test's database"))
-
     def _check_socket(self, connection: socket.socket) -> None:
         try:
             peer, local = self.endpoint_of(connection.getpeername()), self.endpoint_of(connection.getsockname())
@@ -229,7 +170,7 @@ class RaceSandbox(RunSandbox):
             return
         is_reply = connection.type == socket.SOCK_STREAM and local and self.listeners.owns(local)
         if not is_reply:
-            self.refuse(Breach(f"uses an open connection to {peer}", Resource.HOST, str(peer)))
+            self.refuse(Breach(f"uses an open connection to {peer}", Resource.HOST, [str(peer)]))
 
     def _check_libpq(self, connection: Any) -> None:
         if not connection.closed:
@@ -267,13 +208,3 @@ class RaceSandbox(RunSandbox):
 
     def _watching_processes(self, module: Any) -> patched:
         return self._checking(module.BaseProcess, "start", self._check_child)  # spawning has no audit event
-
-
-def _keeps_log(frame: FrameType) -> bool:
-    """Return whether a handler of ``logging`` opens or rotates its file in this frame. That may have any name."""
-    return frame.f_code.co_name in ("_open", "doRollover") and isinstance(frame.f_locals.get("self"), logging.Handler)
-
-
-def _remove_authorizer(connection: sqlite3.Connection) -> None:
-    with contextlib.suppress(sqlite3.ProgrammingError):  # an actor has closed it
-        connection.set_authorizer(None)

@@ -9,18 +9,22 @@ from functools import partial, update_wrapper
 from typing import Any, NoReturn
 from urllib.parse import parse_qs, unquote, urlsplit
 
+from fencepost.base.callers import START_DIRECTORY
 from fencepost.base.host.descriptors import path_of_descriptor
 from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.builtins import audit_hook, like_builtin, with_capabilities_of
 from fencepost.drivers.files.calls import FileVerb
 from fencepost.drivers.files.events import ENTRY_EVENTS, FILE_EVENTS, file_events
 from fencepost.drivers.files.patch import ignoring_files
-from fencepost.sandbox.endpoints import Endpoint
+from fencepost.drivers.postgres import Destination
+from fencepost.sandbox.endpoints import Endpoint, postgres_endpoints
 from fencepost.sandbox.permit import Breach, Permit
 from fencepost.sandbox.policy import Resource
 
 WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 SHELL = "/bin/sh"
+SQLITE_SUFFIXES = ("", "-journal", "-wal", "-shm")
+"""Those of all files of a database."""
 
 Handlers = Mapping[str, Callable[..., None]]
 """The function that takes the arguments of each audit event."""
@@ -36,6 +40,10 @@ class Sandbox:
     def __init__(self, permit: Permit, refuse: Callable[[Breach], NoReturn]) -> None:
         self.permit = permit
         self.refuse = refuse
+        self.postgres_servers: Mapping[Endpoint, Endpoint] = {}
+        """If it is known where the run's databases are: each way to their server, such as a proxy, and that server."""
+        self.postgres_roles: Mapping[str, str] = {}
+        """For those databases that are on the user's server, the role of the run."""
 
     def watching(self) -> AbstractContextManager[None]:
         """Check what Python code does within the context."""
@@ -75,7 +83,7 @@ class Sandbox:
 
     def check_file(self, real_path: str, verb: str = "writes") -> None:
         if not self.may_change(real_path):
-            self.refuse(Breach(f"{verb} the file {real_path}", Resource.PATH, real_path))
+            self.refuse(Breach(f"{verb} the file {real_path}", Resource.PATH, [_enough_for(real_path)]))
 
     def check_database(self, name: str) -> None:
         """Check a name that ``sqlite3.connect`` or ``ATTACH`` has received."""
@@ -84,11 +92,35 @@ class Sandbox:
 
     def check_endpoint(self, endpoint: Endpoint) -> None:
         if not self.permit.allows(endpoint):
-            self.refuse(Breach(f"connects to {endpoint}", Resource.HOST, str(endpoint)))
+            self.refuse(Breach(f"connects to {endpoint}", Resource.HOST, [str(endpoint)]))
+
+    def check_postgres(self, destination: Destination) -> None:
+        """Check a connection of a PostgreSQL driver. The server of the run's databases may have real ones, too."""
+        if not self.applies():
+            return
+        own = self.permit.postgres_databases
+        for endpoint in postgres_endpoints(destination):
+            server = next((server for way, server in self.postgres_servers.items() if way.covers(endpoint)), None)
+            if server is None:
+                self.check_endpoint(endpoint)
+                if self.postgres_servers:
+                    continue  # it is allowed as a whole
+                server = endpoint
+            if own is not None and destination.database not in own and not self.permit.policy.allows(server):
+                action = f"connects to the database {destination.database} at {server}"
+                self.refuse(Breach(action, Resource.HOST, [str(server)], advice="use the database of the run"))
+        if role := self.postgres_roles.get(destination.database):
+            self.check_role(destination, role)
+
+    def check_role(self, destination: Destination, role: str) -> None:
+        """Check a connection to a database of the run on the user's server."""
+        if destination.user != role:
+            action = f"logs in to PostgreSQL as {destination.user}, who may change more than the database of the run"
+            self.refuse(Breach(action, advice="take the user and the password from the URL of that database"))
 
     def check_program(self, program: str) -> None:
         if not self.permit.policy.allows_program(program):
-            self.refuse(Breach(f"starts the program {program}", Resource.PROGRAM, os.path.basename(program)))
+            self.refuse(Breach(f"starts the program {program}", Resource.PROGRAM, [os.path.basename(program)]))
 
     def check_signal(self, pid: int) -> None:
         """Check the process, or the leader of the process group, that is about to get a signal."""
@@ -108,13 +140,18 @@ class Sandbox:
     def on_change(self, event: str, *arguments: Any) -> None:
         for position, dir_fd in FILE_EVENTS[event].paths:
             path = full_path(arguments[position], None if dir_fd is None else arguments[dir_fd])
-            if self.is_surely_own(path) or (event == "os.mkdir" and _is_real_directory(path)):
-                continue  # for the latter, as in `makedirs(exist_ok=True)`, nothing changes
+            if self.is_surely_own(path) or (event == "os.mkdir" and self._may_make_directory(path)):
+                continue
             if event in ENTRY_EVENTS:
                 parent, name = os.path.split(path.rstrip("/"))
                 self.check_file(os.path.normpath(os.path.join(real_path(parent), name)))
             else:
                 self.check_file(real_path(path))
+
+    def _may_make_directory(self, path: str) -> bool:
+        """If it exists, as for ``makedirs(exist_ok=True)``, nothing changes."""
+        with ignoring_files():
+            return os.path.isdir(path) or self.permit.leads_to_path(real_path(path))
 
     def on_send(self, _sender: object, address: object) -> None:
         if endpoint := Endpoint.of_socket(address):
@@ -170,6 +207,13 @@ def opening_by_full_path() -> Iterator[None]:
         yield
 
 
-def _is_real_directory(path: str) -> bool:
+def _enough_for(real_path: str) -> str:
+    """Return the path to name as an exception, so that the next run does not stop at a neighbor.
+
+    A new file is often one of several, as ``state.json.tmp`` and ``state.json.lock`` are, or has a random name. So
+    name its directory, unless that holds the whole project.
+    """
+    directory = os.path.dirname(real_path)
+    holds_project = f"{START_DIRECTORY}/".startswith(os.path.join(directory, ""))
     with ignoring_files():
-        return os.path.isdir(path)
+        return real_path if holds_project or os.path.lexists(real_path) else directory

@@ -46,6 +46,11 @@ class Confinement:
     """The ranges at which the run can reach its own servers; empty if it can reach all ports."""
     covers_programs: bool = False
 
+    @property
+    def covers_c_code(self) -> bool:
+        """Whether it holds for files and for TCP. Each kernel that knows ports also knows all changes of a file."""
+        return bool(self.free_ports)
+
     @classmethod
     def impose(cls, permit: Permit) -> Self:
         """Confine this process for good, as far as the kernel can. It must not have other threads yet."""

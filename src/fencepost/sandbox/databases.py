@@ -12,14 +12,16 @@ import contextlib
 import os
 import re
 import sqlite3
+import sys
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
-from functools import partial
+from functools import partial, wraps
+from types import ModuleType
 from typing import Any
 from urllib.parse import parse_qs, quote, urlsplit
 
 from fencepost.base.patching.attributes import patched
-from fencepost.base.patching.builtins import audit_hook
+from fencepost.base.patching.builtins import audit_hook, like_builtin
 from fencepost.sandbox.audit import Sandbox, database_path, real_path
 from fencepost.sandbox.diversion import Function, divert, diverter
 from fencepost.sandbox.permit import Breach
@@ -56,7 +58,7 @@ class Authorizer:
     """The tables and the like of a read-only "main". To create them ``IF NOT EXISTS`` changes nothing."""
 
     def __call__(self, action: int, name: str | None, value: str | None, schema: str | None, _trigger: object) -> int:
-        if not self.sandbox.applies():
+        if not (self.real_files or action == sqlite3.SQLITE_ATTACH) or not self.sandbox.applies():
             return sqlite3.SQLITE_OK
         if action == sqlite3.SQLITE_ATTACH:  # `VACUUM INTO` attaches its file, too
             self._check_attachment(name)
@@ -98,6 +100,32 @@ def reading_other_databases(sandbox: Sandbox) -> Iterator[None]:
         audit_hook(lambda _, arguments: _on_connect(sandbox, os.fsdecode(arguments[0])), ["sqlite3.connect"]),
         audit_hook(lambda _, arguments: _on_statement(sandbox, *arguments), [STATEMENT_EVENT]),
     ):
+        yield
+
+
+@contextlib.contextmanager
+def authorizing_new_connections(sandbox: Sandbox) -> Iterator[None]:
+    """For a process in which not all connections raise ``STATEMENT_EVENT``. Those that do have a ``fencepost_watch``.
+
+    Enter this before ``reading_other_databases``, whose authorizer for a real file then replaces this one.
+    """
+
+    def authorizing(connect: Function) -> Function:
+        @wraps(connect)
+        def connect_and_authorize(*arguments: Any, **options: Any) -> Any:
+            connection = connect(*arguments, **options)
+            if sandbox.applies() and not hasattr(connection, "fencepost_watch"):
+                connection.set_authorizer(Authorizer(sandbox))
+            return connection
+
+        return like_builtin(connect_and_authorize)
+
+    with contextlib.ExitStack() as stack:
+        for module in (sqlite3, sqlite3.dbapi2):
+            stack.enter_context(patched(module, "connect", authorizing(module.connect)))
+        for name, module in list(sys.modules.items()):  # after `from sqlite3 import connect`
+            if type(module) is ModuleType and name != "_sqlite3" and vars(module).get("connect") is _sqlite3.connect:
+                stack.enter_context(patched(module, "connect", diverter(authorizing(_sqlite3.connect))))
         yield
 
 

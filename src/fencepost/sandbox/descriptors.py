@@ -57,7 +57,7 @@ def detach_descriptors(keep: Collection[int], positions: Mapping[int, int]) -> l
         if descriptor in _STANDARD_STREAMS:
             _replace_descriptor(descriptor, posix.open(os.devnull, os.O_RDWR))
             continue
-        if described := _describe(descriptor, status):
+        if described := describe(descriptor, status):
             inherited.append(described)
         _replace_descriptor(descriptor, _harmless_copy(descriptor, status, positions.get(descriptor, 0)))
     return inherited
@@ -79,7 +79,8 @@ def _harmless_copy(descriptor: int, status: os.stat_result, position: int) -> in
     return posix.open(os.devnull, os.O_RDWR)
 
 
-def _describe(descriptor: int, status: os.stat_result) -> Inherited | None:
+def describe(descriptor: int, status: os.stat_result) -> Inherited | None:
+    """Return None for a descriptor through which nothing can be changed."""
     if stat.S_ISSOCK(status.st_mode):
         return Inherited(descriptor, address_text(_peer_of(descriptor)) or "a socket", is_file=False)
     access = real_fcntl(descriptor, F_GETFL) & os.O_ACCMODE

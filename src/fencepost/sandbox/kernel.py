@@ -58,25 +58,35 @@ _PROT_READ = 1
 
 SHARED_MEMORY = "/dev/shm"  # noqa: S108 - see sem_overview(7)
 OWN_PROCESS = "/proc/{}/"
+LIMIT_VARIABLE = "FENCEPOST_MAX_LANDLOCK"
+"""With this, Fencepost's own tests imitate an older kernel."""
 
 _handlers: list[object] = []  # the C library holds no reference
 
 
 def caveats() -> list[str]:
-    """Return what the user must know if this layer is missing."""
-    if IS_LINUX:
-        return []
-    return [
-        (
-            "on macOS, a replay is not stopped from writing to shared memory or a mapped file, and its C extensions can"
-            " write files, start programs and open connections; mock such calls in their tests"
-        )
-    ]
+    """Return what the user of the plugin must know if this layer is missing."""
+    if not IS_LINUX:
+        return [
+            (
+                "on macOS, a replay is not stopped from writing to shared memory or a mapped file, and its C extensions"
+                " can write files, start programs and open connections; mock such calls in their tests"
+            )
+        ]
+    if not landlock_version():
+        return [
+            (
+                "this kernel has no Landlock, so the C extensions that the tests have imported can write files and"
+                " start programs in a replay; mock such calls in their tests"
+            )
+        ]
+    return []
 
 
 def landlock_version() -> int:
     """Return 0 if Landlock is not available."""
-    return max(_system_call(_CREATE_RULESET, None, 0, _GET_VERSION), 0) if IS_LINUX else 0
+    version = max(_system_call(_CREATE_RULESET, None, 0, _GET_VERSION), 0) if IS_LINUX else 0
+    return min(version, int(os.environ.get(LIMIT_VARIABLE) or version))
 
 
 def restrict(paths: Iterable[str], sockets: Iterable[str], ports: Iterable[int] | None, *, may_execute: bool) -> None:

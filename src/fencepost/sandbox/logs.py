@@ -8,6 +8,7 @@ import io
 import os
 import re
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
 from fencepost.base.patching.attributes import patched
@@ -44,22 +45,44 @@ def discarding_logs(sandbox: Sandbox) -> Iterator[None]:
         elif path in discarded:
             sandbox.check_file(path, "keeps data in")
 
-    def discard_in_handlers(logging: Any) -> contextlib.AbstractContextManager[None]:
-        open_file = logging.FileHandler._open  # noqa: SLF001 - all handlers for files use it
-
-        def open_or_discard(handler: Any) -> Any:
-            if not sandbox.may_change(real_path(handler.baseFilename)):
-                handler.baseFilename = os.devnull  # a rotating handler leaves a device alone
-            return open_file(handler)
-
-        return patched(logging.FileHandler, "_open", open_or_discard)
-
     with (
         divertible(io.open, os.mkdir),
         audit_hook(on_event, ["open", "os.mkdir"]),
-        when_imported("logging", discard_in_handlers),
+        when_imported("logging", partial(_silencing_handlers, sandbox)),
     ):
         yield
+
+
+@contextlib.contextmanager
+def _silencing_handlers(sandbox: Sandbox, logging: Any) -> Iterator[None]:
+    """Point the handlers of real files at the null device. A test's process has some already, and needs them again."""
+    open_file = logging.FileHandler._open  # noqa: SLF001 - all handlers for files use it
+    silenced: dict[Any, tuple[str, Any]] = {}
+
+    def silence(handler: Any) -> None:
+        if not sandbox.may_change(real_path(handler.baseFilename)):
+            silenced[handler] = handler.baseFilename, getattr(handler, "stream", None)
+            handler.baseFilename = os.devnull  # a rotating handler leaves a device alone
+            handler.stream = None  # it opens the file again when it needs to
+
+    def open_or_discard(handler: Any) -> Any:
+        if sandbox.applies():
+            silence(handler)
+        return open_file(handler)
+
+    for reference in list(logging._handlerList):  # noqa: SLF001 - there is no public list of all handlers
+        if isinstance(handler := reference(), logging.FileHandler):
+            with handler.lock:
+                silence(handler)
+    try:
+        with patched(logging.FileHandler, "_open", open_or_discard):
+            yield
+    finally:
+        for handler, (name, stream) in silenced.items():
+            with handler.lock:
+                if handler.stream:
+                    handler.stream.close()
+                handler.baseFilename, handler.stream = name, stream
 
 
 def _open_nothing(open_file: Function, *arguments: Any, **options: Any) -> Any:

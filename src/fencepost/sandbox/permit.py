@@ -2,6 +2,7 @@
 
 import json
 import os
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from functools import cached_property
 from typing import Self
@@ -46,6 +47,10 @@ class Permit:
     def allows_path(self, real_path: str) -> bool:
         return f"{real_path}/".startswith(tuple(f"{path.rstrip('/')}/" for path in (os.devnull, *self.real_paths)))
 
+    def leads_to_path(self, real_directory: str) -> bool:
+        """Return whether something that it may change lies within a directory, which may have to be created first."""
+        return any(path.startswith(f"{real_directory}/") for path in self.real_paths)
+
     def allows(self, endpoint: Endpoint) -> bool:
         return any(each.covers(endpoint) for each in self.endpoints)
 
@@ -74,7 +79,9 @@ class Breach:
     action: str
     """A phrase such as "writes the file /etc/motd"."""
     resource: Resource | None = None
-    name: str = ""
-    """Together with ``resource``, the exception that would allow it, if there is one."""
+    names: Sequence[str] = ()
+    """Together with ``resource``, the exceptions that would allow it."""
     advice: str = ""
     """What else the user can do, if the usual advice for the resource does not apply."""
+    line: str = ""
+    """Where the code has done it, if that is not the line that is running."""

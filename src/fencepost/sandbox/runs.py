@@ -7,6 +7,7 @@ import os
 import posix
 import socket
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
@@ -19,14 +20,17 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.builtins import audited_frame
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.files.data_files import SCRATCH_PREFIX, UNLOCKED_PREFIX
-from fencepost.drivers.postgres import Destination, intercept_connects
+from fencepost.drivers.postgres import intercept_connects
 from fencepost.drivers.redis_databases import intercept_selects
 from fencepost.sandbox import kernel
-from fencepost.sandbox.audit import Handlers, Sandbox, real_path
+from fencepost.sandbox.audit import Handlers, Sandbox, full_path, real_path
+from fencepost.sandbox.c_code import watching_c_code
 from fencepost.sandbox.confinement import DEVICES, STANDARD_STREAMS, Confinement
 from fencepost.sandbox.databases import is_read_only, reading_other_databases
-from fencepost.sandbox.endpoints import Endpoint, postgres_endpoints
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.sandbox.home import home_of
 from fencepost.sandbox.listeners import Listeners
+from fencepost.sandbox.logs import discarding_logs
 from fencepost.sandbox.permit import Breach, Permit
 from fencepost.sandbox.policy import Resource
 
@@ -38,6 +42,10 @@ _PROCESS_PLUMBING = {"asyncio", "os", "psutil", "subprocess"}
 """The packages that start and signal processes for others."""
 _OWN_PACKAGES = {"fencepost", EMBEDDED_PACKAGE, "ctypes", "platform", "uuid"}
 """These choose the program themselves: a server, Python, or a tool such as ``ldconfig`` that describes the machine."""
+
+
+class _ThreadState(threading.local):
+    is_outside = False
 
 
 class RunSandbox(Sandbox):
@@ -58,7 +66,10 @@ class RunSandbox(Sandbox):
         self.listeners = listeners
         self.vouches_for: Callable[[Endpoint], bool] = lambda _: False
         """Is asked first about each connection, and may raise. The guard of databases replaces it."""
+        self.trusted_packages = set(_OWN_PACKAGES)
         self._is_superseded = False
+        self._thread = _ThreadState()
+        self._home = home_of(permit)
         self._root_pid = root_pid
         self._confinement = confinement
         own_prefixes = (*(f"{path}/" for path in (permit.directory, *permit.paths)), *_SCRATCH)
@@ -68,8 +79,10 @@ class RunSandbox(Sandbox):
     @contextlib.contextmanager
     def watching(self) -> Iterator[None]:
         with (
+            discarding_logs(self),
             reading_other_databases(self),
             super().watching(),
+            contextlib.nullcontext() if self._confinement.covers_c_code else watching_c_code(self),
             intercept_connects(self.check_postgres, patched_on_import),  # libpq opens its sockets in C
             contextlib.nullcontext() if self.permit.redis_databases is None else intercept_selects(self._check_redis),
             patched_on_import("_interpreters", self._watching_interpreters),  # all public ways to create one use it
@@ -80,7 +93,11 @@ class RunSandbox(Sandbox):
             yield
 
     def applies(self) -> bool:
-        return not self._is_superseded
+        return not (self._is_superseded or self._thread.is_outside)
+
+    def exempt_this_thread(self) -> None:
+        """Check nothing more in a thread that runs no code under test. The kernel spares it if it is older."""
+        self._thread.is_outside = True
 
     def give_way(self) -> None:
         """Check nothing more in this process. It gets a stricter sandbox, which is to report what it stops."""
@@ -93,7 +110,10 @@ class RunSandbox(Sandbox):
 
     def is_surely_own(self, path: str) -> bool:
         """Almost all paths are in the run's directories. Resolving them would be slow, and strace would see it."""
-        return ".." not in path and os.path.abspath(path).startswith(self._own_prefixes)
+        if ".." in path:
+            return False
+        path = os.path.abspath(path)
+        return path.startswith(self._own_prefixes) and not path.startswith(self._home)  # that is full of links
 
     def may_change(self, real_path: str) -> bool:
         own_process = kernel.OWN_PROCESS.format(posix.getpid())
@@ -109,7 +129,7 @@ class RunSandbox(Sandbox):
             super().on_write(path)
 
     def on_change(self, event: str, *arguments: Any) -> None:
-        if event == "os.symlink":
+        if event == "os.symlink" and not full_path(arguments[1]).startswith(self._home):
             self._own_prefixes = ()  # from now on, a path in the run's directories may lead out of them
         if event != "os.truncate" or not isinstance(arguments[0], int):  # that file was checked as it was opened
             super().on_change(event, *arguments)
@@ -134,17 +154,7 @@ class RunSandbox(Sandbox):
             super().check_endpoint(endpoint)
         if endpoint.port and not self._confinement.reaches(endpoint.port):
             action = f"connects to its own server at the fixed port {endpoint.port}"
-            self.refuse(Breach(action, Resource.HOST, str(endpoint), advice="let that server listen on port 0"))
-
-    def check_postgres(self, destination: Destination) -> None:
-        if not self.applies():
-            return
-        allowed = self.permit.postgres_databases
-        for endpoint in postgres_endpoints(destination):
-            self.check_endpoint(endpoint)
-            if allowed is not None and destination.database not in allowed and not self.permit.policy.allows(endpoint):
-                action = f"connects to the database {destination.database} at {endpoint}"
-                self.refuse(Breach(action, Resource.HOST, str(endpoint)))
+            self.refuse(Breach(action, Resource.HOST, [str(endpoint)], advice="let that server listen on port 0"))
 
     def _check_redis(self, database: int) -> None:
         if self.applies() and database not in (self.permit.redis_databases or ()):
@@ -190,7 +200,7 @@ class RunSandbox(Sandbox):
     # Processes
 
     def check_program(self, program: str) -> None:
-        if _acting_package() in _OWN_PACKAGES or self.permit.policy.allows_program(program):
+        if _acting_package() in self.trusted_packages or self.permit.policy.allows_program(program):
             return
         if not self._confinement.covers_programs:
             super().check_program(program)
@@ -214,7 +224,7 @@ class RunSandbox(Sandbox):
         return patched(module, "create", check_and_create)
 
     def check_signal(self, pid: int) -> None:
-        if pid == posix.getpid() or _acting_package() in _OWN_PACKAGES:
+        if pid == posix.getpid() or _acting_package() in self.trusted_packages:
             return
         parents = parents_by_process()
         if pid in parents:  # or it has ended, which the code may want to find out

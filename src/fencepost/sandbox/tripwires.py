@@ -12,6 +12,7 @@ from typing import Protocol
 
 from fencepost.base.host.files import copy_to_nameless_file, create_nameless_file, reopen_for_reading
 from fencepost.sandbox.descriptors import Inherited
+from fencepost.sandbox.logs import is_log
 
 MAX_COPIED_BYTES = 64 * 2**20
 """Each fork copies the files that are open for both reading and writing. A larger one stays read-only."""
@@ -32,29 +33,34 @@ def set_tripwires(descriptors: Iterable[Inherited]) -> list[Tripwire]:
             status = posix.fstat(descriptor.number)
             if not descriptor.is_file:
                 tripwires.append(_ConnectionTripwire(descriptor))
-            elif descriptor.is_readable and posix.pread(descriptor.number, len(_SQLITE_HEADER), 0) == _SQLITE_HEADER:
+            elif descriptor.is_readable and is_sqlite_file(descriptor.number):
                 tripwires.append(_DatabaseTripwire(descriptor))
             elif not descriptor.is_readable or status.st_size <= MAX_COPIED_BYTES:
-                tripwire = _FileTripwire(descriptor)
-                if not descriptor.is_deleted and not descriptor.name.endswith(".log"):
+                tripwire = FileTripwire(descriptor)
+                if not descriptor.is_deleted and not is_log(descriptor.name):
                     tripwires.append(tripwire)
     return tripwires
 
 
-class _FileTripwire:
+def is_sqlite_file(descriptor: int) -> bool:
+    """Do not open the file again to find out: closing it would release the locks of this process."""
+    return posix.pread(descriptor, len(_SQLITE_HEADER), 0) == _SQLITE_HEADER
+
+
+class FileTripwire:
     """A private copy of the file. It reports each write only once."""
 
     def __init__(self, descriptor: Inherited) -> None:
         self._descriptor = descriptor
-        self._copy = copy_to_nameless_file(descriptor.number) if descriptor.is_readable else create_nameless_file()
-        posix.lseek(self._copy, posix.lseek(descriptor.number, 0, os.SEEK_CUR), os.SEEK_SET)
-        posix.utime(self._copy, (0, 0))
-        posix.dup2(self._copy, descriptor.number)
+        self.copy = copy_to_nameless_file(descriptor.number) if descriptor.is_readable else create_nameless_file()
+        posix.lseek(self.copy, posix.lseek(descriptor.number, 0, os.SEEK_CUR), os.SEEK_SET)
+        posix.utime(self.copy, (0, 0))
+        posix.dup2(self.copy, descriptor.number)
 
     def breach(self) -> str | None:
-        if not posix.fstat(self._copy).st_mtime:
+        if not posix.fstat(self.copy).st_mtime:
             return None
-        posix.utime(self._copy, (0, 0))
+        posix.utime(self.copy, (0, 0))
         return f"writes the file {self._descriptor.name}, which was already open"
 
 

@@ -284,7 +284,7 @@ def test_a_datagram_is_stopped(sandboxed):
 @pytest.mark.integration
 def test_another_database_behind_the_proxy_is_refused(sandboxed, tmp_path):
     outcome = sandboxed(lambda: psycopg2.connect(host=str(tmp_path), port=1, dbname="shop"))
-    assert outcome.obstacle.startswith("connects to the database shop, which is not Fencepost's copy")
+    assert outcome.obstacle.startswith("connects to the database shop at ")
 
 
 @pytest.mark.integration

@@ -92,6 +92,11 @@ def is_known_to_hold_flock(pid: int, inode: int) -> bool:
     return False
 
 
+def is_known_to_hold_posix_lock(descriptor: int) -> bool:
+    """Return whether this process has a lock that closing any descriptor of the file would release."""
+    return IS_LINUX and " POSIX " in Path(f"/proc/self/fdinfo/{descriptor}").read_text()
+
+
 def allow_usual_open_files() -> None:
     """Let this process and its children open as many files as is usual on Linux. The default of macOS is 256."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from fencepost.base.project import find_pyproject
 from fencepost.findings.accepted import FILE_NAME, AcceptedGateFinding, Key, read_accepted, update_accepted
 from fencepost.findings.kinds import Kind
-from fencepost.findings.paths import find_pyproject
 from fencepost.gate.report.keys import covers, key_of, with_general_kinds
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Status

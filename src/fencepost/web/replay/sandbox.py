@@ -16,11 +16,14 @@ from typing import Any, NoReturn
 from fencepost.base.heap import instances_of, patch_all_modules
 from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
 from fencepost.base.private import patched_on_import
-from fencepost.drivers.postgres import Destination, intercept_connects
+from fencepost.drivers.postgres import intercept_connects
 from fencepost.sandbox import entry, kernel
 from fencepost.sandbox.audit import Handlers, Sandbox, full_path, open_by_full_path, real_path
+from fencepost.sandbox.c_code import watching_c_code
 from fencepost.sandbox.descriptors import address_text
+from fencepost.sandbox.endpoints import Endpoint
 from fencepost.sandbox.permit import Permit, inherited_permit
+from fencepost.sandbox.policy import Policy
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.replay.hosts import answer_own_name
 from fencepost.web.replay.link import ExaminerLink
@@ -36,7 +39,12 @@ class ReplaySandbox(Sandbox):
     """
 
     def __init__(self, address: Address, scratch: str, link: ExaminerLink) -> None:
-        super().__init__(Permit(directory=scratch), lambda breach: link.block(breach.action))
+        named = Policy.of(programs=Policy().with_environment().programs)  # these count only for C code
+        permit = Permit(directory=scratch, postgres_databases=(address.database,), policy=named)
+        super().__init__(permit, lambda breach: link.block(breach.action))
+        proxy = Endpoint(address.socket_path)
+        self.postgres_servers = {proxy: proxy}
+        self.postgres_roles = {address.database: address.user}
         if inherited_permit():  # the tests of the base revision are in a sandbox themselves
             entry.enter().give_way()
         self.allows_forks = False
@@ -45,7 +53,7 @@ class ReplaySandbox(Sandbox):
         tempfile.tempdir = os.environ["TMPDIR"] = scratch
         sys.dont_write_bytecode = True
         on_import = functools.partial(patched_on_import, report=link.reject_release)
-        hold_until_exit(intercept_connects(self._check_postgres, on_import))
+        hold_until_exit(intercept_connects(self.check_postgres, on_import))
         self._guard_open_sqlite_connections()
         if os.open is posix.open:
             patch_permanently(os, "open", open_by_full_path)
@@ -57,6 +65,8 @@ class ReplaySandbox(Sandbox):
         kernel.trap_connections(lambda: self._block("connects to the network through a library written in C"))
         kernel.restrict([scratch], sockets=[address.host], ports=(), may_execute=False)
         hold_until_exit(self.watching())
+        if not kernel.landlock_version():
+            hold_until_exit(watching_c_code(self))
         # Each call reads the whole heap, so make only one.
         patch_all_modules(self._guard_for_sqlite() | answer_own_name() | answer_without_programs())
 
@@ -76,6 +86,9 @@ class ReplaySandbox(Sandbox):
     def on_send(self, _sender: object, address: object) -> None:
         if address not in (None, self._address.socket_path):
             self._block(f"connects to {address_text(address)}")
+
+    def check_endpoint(self, endpoint: Endpoint) -> None:
+        self._block(f"connects to PostgreSQL at {endpoint}")  # all other clients meet `on_send`
 
     def on_bind(self, _unbound: Any, address: object) -> None:
         if isinstance(address, str) and address:
@@ -122,15 +135,6 @@ class ReplaySandbox(Sandbox):
             return connection
 
         return {connect: guarded}
-
-    def _check_postgres(self, destination: Destination) -> None:
-        address = self._address
-        is_proxy = destination.host == address.host or destination.socket_path == address.socket_path
-        if not is_proxy or destination.hostaddr or destination.service:
-            server = destination.hostaddr or destination.host or destination.socket_path or "the default address"
-            self._block(f"connects to PostgreSQL at {address_text((server, destination.port))}")
-        if destination.database != address.database:  # the server may be the user's
-            self._block(f"connects to the database {destination.database}, which is not Fencepost's copy")
 
 
 def exempt_from_patches(path: str) -> None:

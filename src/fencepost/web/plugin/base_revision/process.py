@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from fencepost.base.host.orphans import Leash
-from fencepost.sandbox import entry
+from fencepost.sandbox import c_code, entry
 from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
 from fencepost.storage.postgres.server import named_server
@@ -40,6 +40,7 @@ def permit_for(contacts: Contacts, root: Path) -> Permit:
     # No sandbox can see to which database of a server a program such as psql connects. Python enters the sandbox.
     has_servers = bool(contacts.postgres_databases or contacts.redis_databases)
     programs = {"git", sys.executable, *(() if has_servers else contacts.programs)}
+    programs |= c_code.NAMES  # the first run does not record these, and the tests are the user's own
     return Permit(
         paths=tuple(outermost[:MAX_PATHS]),
         servers=tuple(servers),

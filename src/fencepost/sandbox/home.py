@@ -1,0 +1,211 @@
+"""Gives a run a home directory of its own, in which all of the real one can still be read.
+
+It begins with a symbolic link to each entry of the real one. Just before Python code changes something in a hidden
+entry, where libraries keep their caches and settings, each link on the way is replaced by a shallow copy:
+
+    before writing ~/.fonts/list     afterward
+    home/Documents -> real           home/Documents -> real
+    home/.fonts -> real              home/.fonts/serif.ttf -> real
+                                     home/.fonts/list
+
+Any other write through a link ends at a real file, so the sandbox refuses it as usual. That includes the user's
+documents, and whatever C code writes first. A path that the user has allowed stays a link, and so really changes.
+"""
+
+import contextlib
+import fcntl
+import os
+import shlex
+import shutil
+import site
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from fencepost.base.callers import calling_line
+from fencepost.base.notices import Topic, post
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import audit_hook
+from fencepost.drivers.files.calls import FileVerb
+from fencepost.drivers.files.events import FILE_EVENTS, file_events
+from fencepost.drivers.files.patch import ignoring_files
+from fencepost.sandbox.audit import SQLITE_SUFFIXES, WRITING_FLAGS, Sandbox, database_path, real_path
+from fencepost.sandbox.diversion import divert
+from fencepost.sandbox.permit import Permit
+from fencepost.sandbox.policy import Resource
+
+BASE_DIRECTORIES = {
+    "XDG_CACHE_HOME": ".cache",
+    "XDG_CONFIG_HOME": ".config",
+    "XDG_DATA_HOME": ".local/share",
+    "XDG_STATE_HOME": ".local/state",
+}
+MAX_COPIED_BYTES = 64 * 2**20
+"""The run's directory may be in memory. A larger file stays a link."""
+MAX_ENTRIES_IN_ADVANCE = 200
+
+
+def home_of(permit: Permit) -> str:
+    """Return the directory, with a slash at its end."""
+    return f"{permit.directory}/home/"
+
+
+def create_home(permit: Permit) -> dict[str, str]:
+    """Create the directory, and return the variables that lead to it."""
+    real_home = Path(os.path.expanduser("~"))
+    if permit.allows_path(real_path(str(real_home))):
+        return {}
+    home = Path(home_of(permit))
+    _link_entries(real_home, home)
+    variables = {"HOME": str(home), "PYTHONUSERBASE": site.getuserbase()}
+    originals = {home: real_home}
+    for variable, name in BASE_DIRECTORIES.items():
+        directory = home / name
+        if elsewhere := os.environ.get(variable):
+            directory = home / f".{variable.lower()}"
+            directory.symlink_to(os.path.abspath(elsewhere))
+            originals[directory] = Path(elsewhere)
+            variables[variable] = str(directory)
+        _copy_in_advance(permit, directory)
+    for own, original in originals.items():
+        _link_allowed_paths(permit, own, original)
+    return variables
+
+
+def _copy_in_advance(permit: Permit, base_directory: Path) -> None:
+    """A library may resolve the path of its directory before it writes there, as matplotlib does."""
+    _copy_links(permit, base_directory)
+    if base_directory.is_symlink() or not base_directory.is_dir():
+        return
+    for directory in list(base_directory.iterdir()):
+        with contextlib.suppress(OSError):  # it is a file, or cannot be read
+            if len(os.listdir(directory)) <= MAX_ENTRIES_IN_ADVANCE:
+                _copy_links(permit, directory)
+
+
+def _link_allowed_paths(permit: Permit, own: Path, original: Path) -> None:
+    """What exists has a link already. What does not would otherwise be created in the run's home."""
+    for path in map(Path, permit.policy.paths):
+        if path.is_relative_to(original) and not os.path.lexists(link := own / path.relative_to(original)):
+            _copy_links(permit, link.parent)
+            if real_path(str(link.parent)) == str(link.parent):  # or it is within a directory that stays a link
+                link.parent.mkdir(parents=True, exist_ok=True)
+                link.symlink_to(path)
+
+
+def _copy_links(permit: Permit, path: Path) -> None:
+    """Replace each link on the way to a hidden path by a shallow copy, unless it leads to an exception."""
+    current = Path(home_of(permit))
+    names = path.relative_to(current).parts
+    if not names or not names[0].startswith("."):
+        return
+    for name in names:
+        current /= name
+        if not current.is_symlink():
+            continue
+        original = Path(real_path(str(current)))
+        if permit.allows_path(str(original)) or (original.is_file() and original.stat().st_size > MAX_COPIED_BYTES):
+            return
+        if original.is_dir():
+            current.unlink()
+            _link_entries(original, current)
+        elif original.is_file():
+            current.unlink()
+            shutil.copy2(original, current)
+        elif original.exists():  # such as a socket
+            return
+        else:
+            current.unlink()
+
+
+def _link_entries(original: Path, copy: Path) -> None:
+    copy.mkdir(mode=0o700)
+    with contextlib.suppress(OSError):  # a container may have no home, or one that cannot be read
+        for entry in original.iterdir():
+            (copy / entry.name).symlink_to(entry.absolute())
+
+
+@contextlib.contextmanager
+def copying_on_write(sandbox: Sandbox) -> Iterator[None]:
+    """Enter this before ``sandbox.watching``, so that its hook comes first."""
+    changes = FILE_EVENTS.keys() - file_events(FileVerb.LIST)
+    with audit_hook(_CopyOnWrite(sandbox).on_event, [*changes, "open", "shutil.rmtree", "sqlite3.connect"]):
+        yield
+
+
+class _ThreadState(threading.local):
+    is_copying = False
+
+
+class _CopyOnWrite:
+    def __init__(self, sandbox: Sandbox) -> None:
+        self._sandbox = sandbox
+        self._home = home_of(sandbox.permit)
+        self._thread = _ThreadState()
+        self._has_warned = False
+
+    def on_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        paths = [os.path.normpath(path) for path in _changed_paths(event, arguments) if path.startswith(self._home)]
+        if not paths or not self._sandbox.applies() or self._thread.is_copying:
+            return
+        with self._exclusively():
+            for path in paths:
+                if path.startswith(self._home):  # it may have had ".."
+                    self._prepare(event, path)
+
+    def _prepare(self, event: str, path: str) -> None:
+        permit = self._sandbox.permit
+        _copy_links(permit, Path(path))
+        real = real_path(path)
+        if real.startswith(self._home):
+            if event != "os.mkdir":
+                self._warn(path)
+        elif permit.allows_path(real) and not os.path.lexists(real):  # the link leads nowhere yet
+            os.makedirs(os.path.dirname(real), exist_ok=True)
+            if event == "os.mkdir":
+                divert("mkdir", lambda mkdir, *_, **__: mkdir(real))
+
+    @contextlib.contextmanager
+    def _exclusively(self) -> Iterator[None]:
+        """Keep out the other threads and processes of the run, and the audit events of the copying itself."""
+        with patched(self._thread, "is_copying", value=True), ignoring_files():
+            descriptor = os.open(self._home, os.O_RDONLY)
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                yield
+            finally:
+                os.close(descriptor)
+
+    def _warn(self, path: str) -> None:
+        """The first write is enough to tell the user that this happens."""
+        if self._has_warned:
+            return
+        self._has_warned = True
+        relative = path.removeprefix(self._home)
+        name = _as_in_a_shell(os.path.dirname(relative) or relative)
+        post(
+            Topic.ADVICE,
+            f"{calling_line()}: the code writes to {name}, of which it has a copy for this run;"
+            f" Fencepost neither resets nor checks that; to keep a cache, pass {Resource.PATH.option} {name}",
+        )
+
+
+def _as_in_a_shell(relative: str) -> str:
+    """Return the name of the original for a path within the run's home."""
+    first, slash, rest = relative.partition("/")
+    if (variable := first.removeprefix(".").upper()) in BASE_DIRECTORIES:
+        return f"${variable}{slash}{rest and shlex.quote(rest)}"
+    return f"~/{shlex.quote(relative)}"
+
+
+def _changed_paths(event: str, arguments: tuple[Any, ...]) -> list[str]:
+    if event in FILE_EVENTS:
+        files = (arguments[path.position] for path in FILE_EVENTS[event].paths)
+        return [os.fsdecode(file) for file in files if not isinstance(file, int)]
+    if isinstance(arguments[0], int) or (event == "open" and not arguments[2] & WRITING_FLAGS):
+        return []
+    name = os.fsdecode(arguments[0])
+    if event == "sqlite3.connect":
+        return [path + suffix for suffix in SQLITE_SUFFIXES] if (path := database_path(name)) else []
+    return [name]
