@@ -2,11 +2,13 @@
 
 import importlib.util
 import os
+import re
 import signal
 import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import psutil
 import psycopg
@@ -120,7 +122,8 @@ def test_a_failing_test_does_not_show_the_password():
     with fencepost.postgres(_shared_cluster().url.text) as url, pytest.raises(AssertionError) as error:
         fail(url)
     report = str(error.getrepr(funcargs=True))
-    assert "postgresql://postgres:***@" in report
+    assert re.search(r"postgresql://fencepost_\w+:\*\*\*@", report)
+    assert urlsplit(url).password not in report
     assert _shared_cluster().url.password not in report
 
 

@@ -52,7 +52,7 @@ def test_the_free_ranges_hold_exactly_the_free_ports_and_do_not_touch(taken):
         ("postgresql://host:1/shop", "host:1"),
         ("postgresql://host/shop", "host:7 host:5432"),
         ("postgresql://one:1,two:2/shop", "one:1 two:2"),
-        ("postgresql:///shop?host=/run/pg&port=1", "/run/pg/.s.PGSQL.1"),
+        ("postgresql:///shop?host=/run/pg&port=1", "/run/pg/.s.PGSQL.1 localhost:1"),
     ],
 )
 def test_the_kernel_learns_each_way_to_a_server(url, expected, monkeypatch):

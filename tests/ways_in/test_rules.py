@@ -203,3 +203,25 @@ def test_a_foreign_report_is_not_replaced(way, project, name):
 
     foreign.unlink()
     assert [way(project).exit_status for _ in range(2)] == [0, 0]  # the second run replaces the reports of the first
+
+
+@pytest.mark.essential
+def test_the_code_is_no_superuser(way, project):
+    body = f"""
+        assert not sql("SELECT rolsuper FROM pg_roles WHERE rolname = session_user").scalar()
+        {ATOMIC}
+    """
+    project.write(body, is_postgres=True)
+    assert way(project).exit_status == 0
+
+
+@pytest.mark.essential
+@pytest.mark.parametrize("way", [ways.gate, ways.plugin_on_view])
+def test_a_run_that_is_killed_leaves_no_report_of_an_earlier_pass(way, project):
+    project.write(ATOMIC)
+    assert way(project).exit_status == 0
+    assert project.reports()
+    (project.directory / "app.py").write_text("import os; os._exit(3)")
+    (project.directory / "check_app.py").unlink()
+    assert way(project).exit_status != 0
+    assert not [text for text in project.reports() if re.search("valid|passed|<testsuite", text)]

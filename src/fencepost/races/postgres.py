@@ -21,17 +21,17 @@ from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server,
 def postgres(server: str | None = None) -> Iterator[str]:
     """Create an empty PostgreSQL database for ``race``, and yield its URL. It is dropped at the end of the context.
 
-    Use it as ``with fencepost.postgres() as url``.
+    Use it as ``with fencepost.postgres() as url``. The URL has a role that owns this database, and is no superuser.
 
     Args:
         server: The URL of a server. No existing database is changed, not even the one in that URL. The default is
             ``$FENCEPOST_DATABASE``, or else a temporary server, which starts once in each process.
     """
     chosen = choose_server(server)
-    with _new_database(chosen) as name, PostgresProxy(chosen.address, tcp=True) as proxy:
-        url = url_with_address(replace(chosen.url, database=name).text, proxy.address)
+    with _new_database(chosen) as name, PostgresProxy(chosen.login.address, tcp=True) as proxy:
+        url = url_with_address(replace(chosen.login.url, database=name).text, proxy.address)
         database = PostgresDatabase(proxy, functools.partial(chosen.connect, name))
-        with using(database), owning(OwnPostgres.behind(proxy, name)):
+        with using(database), owning(OwnPostgres.behind(proxy, name, None if chosen.is_temporary else chosen.role)):
             # Some code accepts only a plain str, and the password of a temporary server is worth nothing.
             yield url if named_server(server) is None else _SecretURL(url)
 

@@ -237,7 +237,7 @@ def test_the_copy_gets_the_default_isolation_level_of_the_connection(server, sou
 
     def level_with(**settings):
         Workspace(SimpleNamespace(copy_for=lambda *_: copy), "", Options(settings=settings)).copy_for(replayer)
-        with engine_for(server, copy.address.database).connect() as connection:
+        with engine_for(server.login, copy.address.database).connect() as connection:
             return connection.get_isolation_level()
 
     assert level_with() == "REPEATABLE READ"

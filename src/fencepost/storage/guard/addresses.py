@@ -108,6 +108,8 @@ class ServerURL:
         destinations = [completed._replace(hostaddr=alone.hostaddr, service=alone.service), alone]
         if not self.host:
             destinations.append(completed)
+        if self.host.startswith("/"):  # the role of a run may be admitted only over TCP
+            destinations.append(alone._replace(host="localhost"))
         return list(dict.fromkeys(endpoint for each in destinations for endpoint in ways_to_postgres(each)))
 
     @property

@@ -47,6 +47,7 @@ def _check_postgres(destination: Destination) -> Detour | None:
         password = storage.password
     for endpoint in endpoints:
         guard.check_database(ServerKind.POSTGRES, endpoint, database=database)
+        guard.check_role(destination, endpoint)
     proxy = guard.proxy_for(endpoints[0])
     if proxy is None or proxy.port is None:
         return None

@@ -21,7 +21,8 @@ USER_SCHEMAS = "SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname
 # An aggregate is always marked as immutable. The two extensions have volatile functions that only generate values.
 _IMPURE_FUNCTIONS = f"""
 SELECT oid FROM pg_proc
-WHERE oid >= {_FIRST_USER_OID} AND (provolatile <> 'i' OR prokind = 'a') AND oid NOT IN (
+WHERE oid >= {_FIRST_USER_OID} AND (provolatile <> 'i' OR prokind = 'a')
+  AND prorettype <> 'event_trigger'::regtype AND oid NOT IN (
   SELECT objid FROM pg_depend JOIN pg_extension e ON refclassid = 'pg_extension'::regclass AND refobjid = e.oid
   WHERE classid = 'pg_proc'::regclass AND extname IN ('uuid-ossp', 'pgcrypto'))"""
 

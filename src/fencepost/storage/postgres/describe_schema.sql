@@ -14,7 +14,8 @@ SELECT coalesce(array_agg(line ORDER BY line COLLATE "C"), '{}') FROM (
         FROM pg_constraint WHERE oid >= 16384
     UNION ALL SELECT concat_ws(' ', tgenabled, pg_get_triggerdef(oid)) FROM pg_trigger
         WHERE oid >= 16384 AND NOT tgisinternal
-    UNION ALL SELECT concat_ws(' ', oid::regprocedure, prorettype::regtype, prosrc) FROM pg_proc WHERE oid >= 16384
+    UNION ALL SELECT concat_ws(' ', oid::regprocedure, prorettype::regtype, prosrc) FROM pg_proc
+        WHERE oid >= 16384 AND pronamespace <> 'pg_catalog'::regnamespace  -- see roles.py
     UNION ALL SELECT concat_ws(' ', oid::regtype, typtype) FROM pg_type WHERE oid >= 16384
     UNION ALL SELECT concat_ws(' ', enumtypid::regtype, enumsortorder, enumlabel) FROM pg_enum
     UNION ALL SELECT concat_ws(' ', 'large object', loid, pageno, data) FROM pg_largeobject

@@ -32,7 +32,9 @@ class OwnPostgresServer(Server):
                 "the check file needs a PostgreSQL server; run pip install 'fencepost[postgres]' to get a temporary"
                 " one, or pass --database postgresql://USER@HOST:PORT"
             ) from None
-        super().__init__(self._cluster.url, self._cluster.address, CONNECTION_OPTIONS, driver="psycopg")
+        super().__init__(
+            self._cluster.url, self._cluster.address, CONNECTION_OPTIONS, driver="psycopg", is_temporary=True
+        )
 
         self.clock: ServerClock | None = None
         """The server's clock, if it can be set."""

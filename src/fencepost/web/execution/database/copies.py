@@ -128,20 +128,21 @@ class Copies:
 
     def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> SchemaGaps:
         """Create the template unless another examiner has, and return what its schema lacks."""
-        with (self._directory / name).open("a+b") as record:
-            fcntl.flock(record, fcntl.LOCK_EX)
+        # One at a time, even with different schemas: only one session of the role can create an extension.
+        with (self._directory / "templates").open("a") as lock, (self._directory / name).open("a+b") as record:
+            fcntl.flock(lock, fcntl.LOCK_EX)
             record.seek(0)
             if content := record.read():
                 return cast("SchemaGaps", pickle.loads(content))  # noqa: S301 - the directory is private
             orm_schema = self._let_orm_begin(name, schema, create_tables)
-            with self._client(name, schema) as client:
+            with self._client(name, schema, self._server.connect_as_role) as client:
                 gaps = complete_schema(client, schema, orm_schema)
             pickle.dump(gaps, record)
             return gaps
 
     def _let_orm_begin(self, name: str, schema: Schema, create_tables: CreateTables) -> OrmSchema:
         self._databases.create(name, template=EMPTY_TEMPLATE, in_utf8=True)
-        with self._client(name, schema) as client:
+        with self._client(name, schema, self._server.connect_as_role) as client:
             for namespace in {table.schema for table in schema.columns}:
                 client.query(f"CREATE SCHEMA IF NOT EXISTS {identifier(namespace)}")
         try:
@@ -159,7 +160,7 @@ class Copies:
     @contextlib.contextmanager
     def _open(self, name: str, schema: Schema, gaps: SchemaGaps) -> Iterator[Copy]:
         connect = functools.partial(self._server.connect, name)
-        with self._proxy() as proxy, self._client(name, schema) as client:
+        with self._proxy() as proxy, self._client(name, schema, self._server.connect) as client:
             database = PrivateDatabase(proxy, connect)
             copy = Copy(database, self._address(proxy, name), client, gaps)
             if isinstance(schema, SqliteSchema) and not schema.enforces_foreign_keys:
@@ -170,21 +171,21 @@ class Copies:
                 database.disconnect()
 
     @contextlib.contextmanager
-    def _client(self, name: str, schema: Schema) -> Iterator[Client]:
+    def _client(self, name: str, schema: Schema, connect_to: Callable[[str], Any]) -> Iterator[Client]:
         """Connect to a database, and configure it, since it does not inherit the settings of its template."""
         settings = ["SET timezone = 'UTC'"]
         if isinstance(schema, PostgresSchema):
             settings.append(f"SET search_path = {schema.search_path}")
-        connect = functools.partial(self._server.connect, name)
+        connect = functools.partial(connect_to, name)
         with contextlib.closing(Client(connect, "; ".join([SETTINGS, *settings]))) as client:
             client.query("; ".join(f"ALTER DATABASE {identifier(name)} {setting}" for setting in settings))
             yield client
 
     def _proxy(self) -> PostgresProxy:
-        return PostgresProxy(self._server.address, directory=self._directory)
+        return PostgresProxy(self._server.login.address, directory=self._directory)
 
     def _address(self, proxy: PostgresProxy, name: str) -> Address:
-        url = self._server.url
+        url = self._server.login.url
         host, port = proxy.address.host, proxy.address.port
         return Address(host=host, port=port, user=url.user, password=url.password, database=name)
 
@@ -233,7 +234,7 @@ class Copy:
         if level is self._isolation:
             return
         database, setting = identifier(self.address.database), f"default_transaction_isolation = '{level.value}'"
-        self._client.query(f"ALTER ROLE SESSION_USER IN DATABASE {database} SET {setting}")
+        self._client.query(f"ALTER ROLE {identifier(self.address.user)} IN DATABASE {database} SET {setting}")
         self._isolation = level
         self.database.disconnect()
 
