@@ -3,7 +3,7 @@
 import re
 import shlex
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -11,8 +11,10 @@ from random import Random
 
 from chaos import experiments, opening
 from chaos.process import Failure
+from chaos.sandbox import outside
 from chaos.targets import Target, Worker
 from chaos.trial import DATABASE_NAME, database_files, new_trial
+from fencepost.base.text import holds_secret
 
 DEFAULT_ROUNDS = 5
 SERVER_DRIVER = re.compile(rb"^(import|from) (psycopg2?|asyncpg|pg8000|redis)\b", re.MULTILINE)
@@ -35,25 +37,30 @@ class Experiment:
         """The name, made unique across both programs."""
         return f"{self.target.name}: {self.name}"
 
-    @property
-    def command(self) -> str:
-        """The shell command that runs only this experiment again."""
+    def command(self, *options: str) -> str:
+        """Return the shell command that runs only this experiment again."""
         arguments = [f"--{self.target.name}", short_path(self.target.file), "-k", self.name]
-        return python_command("chaos", *arguments, "--seed", str(self.seed), "--rounds", str(self.rounds))
+        return python_command("chaos", *arguments, "--seed", str(self.seed), "--rounds", str(self.rounds), *options)
 
     def keep_database(self, failure: Failure, results: Path) -> str:
         """Write the files of a failure to a directory of their own. Return a line that says where they are."""
         directory = results / "chaos" / re.sub(r"\W+", "-", f"{self.title} seed {self.seed}").lower()
+        if any(map(holds_secret, failure.files.values())):
+            return "the database is not kept, because it holds a secret"
         try:
-            directory.mkdir(parents=True, exist_ok=True)
-            for file in database_files(directory):  # the journal of an earlier run would corrupt the new database
-                file.unlink()
-            for name, content in failure.files.items():
-                (directory / name).write_bytes(content)
+            outside(partial(_write_database, directory, failure.files))
         except OSError as error:
             return f"cannot keep the database: {error}"
         others = "".join(f", with {name}" for name in failure.files if name != DATABASE_NAME)
         return f"database: {short_path(directory / DATABASE_NAME)}{others}"
+
+
+def _write_database(directory: Path, files: Mapping[str, bytes]) -> None:
+    directory.mkdir(parents=True, exist_ok=True)
+    for file in database_files(directory):  # the journal of an earlier run would corrupt the new database
+        file.unlink()
+    for name, content in files.items():
+        (directory / name).write_bytes(content)
 
 
 def experiments_on(target: Target, seed: int, rounds: int = DEFAULT_ROUNDS) -> Iterator[Experiment]:

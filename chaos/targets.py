@@ -14,6 +14,7 @@ from types import CodeType, ModuleType
 from typing import Any, ClassVar, Self
 
 from chaos.callbacks import with_callbacks
+from fencepost.sandbox.c_code import listing_c_code
 from model import client as client_model
 from model import worker as worker_model
 from model.calls import Call, RealCall  # kept regression tests import RealCall from here
@@ -61,7 +62,8 @@ class Target(ABC):
         module.__file__ = str(self.file)
         sys.modules[module.__name__] = module  # dataclasses look their module up there
         code = _compiled(self.file, self.file.read_bytes())
-        exec(code, vars(module))  # noqa: S102 - this file is the code under test
+        with listing_c_code():
+            exec(code, vars(module))  # noqa: S102 - this file is the code under test
         return module
 
     @classmethod

@@ -5,6 +5,7 @@ import math
 import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from importlib.util import find_spec
 from itertools import chain, count
 from pathlib import Path
@@ -22,8 +23,10 @@ from chaos.fleet.report import Outcome, Story, describe_problem, summary
 from chaos.fleet.system import System
 from chaos.process import Failure
 from chaos.runner import DEFAULT_RESULTS, python_command, report, short_path, why_untestable
+from chaos.sandbox import add_exceptions, command_in_sandbox, exceptions_in, outside, raise_if_refused
 from chaos.targets import Client, Target, Worker
 from chaos.terminal import EXIT_BAD_INPUT, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, escaped, refuse
+from fencepost.base.errors import ConfigError
 
 SYSTEMS: dict[str, tuple[type[Target], System]] = {Worker.name: (Worker, QUEUE), Client.name: (Client, FEED)}
 MAX_WORKERS = 64
@@ -42,30 +45,45 @@ def fleet(words: Sequence[str]) -> int:
     options = _parse_options(words)
     targets: list[Target] = [*map(Worker, options.worker), *map(Client, options.client)] or [Worker.shipped()]
     try:
-        extensions = Extensions.load(options.experiment) if options.experiment else Extensions()
-        system = SYSTEMS[targets[0].name][1]
-        known = {name: each for name, each in FAULTS.items() if name not in system.immune_to} | extensions.faults
-        names = list(known) if options.faults is None else [name for name in options.faults if name != "none"]
-        if unknown := [name for name in names if name not in known]:
-            return refuse(f"there is no fault {unknown[0]!r} for this program; choose from {', '.join(known)} or none")
-        if reason := next(filter(None, map(why_untestable, targets)), None):
-            return refuse(reason)
-        plan = Plan(
-            system=system,
-            seconds=60 * options.minutes,
-            workers=options.workers,
-            faults={name: known[name] for name in names},
-            named_faults=[name for name in names if options.faults or name in extensions.faults],
-            seed=options.seed,
-        )
-        return _run(plan, targets, extensions, options)
-    except (BadExperiment, Failure, OSError) as error:
+        with _directory_of_run(options) as directory:
+            with command_in_sandbox(options, [directory]):
+                extensions = Extensions.load(options.experiment) if options.experiment else Extensions()
+                plan = _plan(targets, extensions, options)
+                outcomes, was_interrupted = _run(plan, targets, extensions, directory)
+                _print_outcomes(plan, targets, outcomes, options.results)
+            picture = outside(partial(_draw, outcomes, list(plan.faults), directory / "picture.png"))
+    except (BadExperiment, ConfigError, Failure, OSError) as error:
         return refuse(str(error))
+    print(f"\npicture: {picture}")
+    words = [short_path(outcome.file.parent) for outcome in outcomes]
+    if options.experiment:
+        words += ["--experiment", str(options.experiment), *exceptions_in(options).arguments]
+    print(escaped(f"judge again: {python_command('chaos', 'judge', *words)}"))
+    status = _exit_status(outcomes)
+    return EXIT_INTERRUPTED if was_interrupted and status != EXIT_FAILED else status
 
 
-def _run(plan: Plan, targets: Sequence[Target], extensions: Extensions, options: argparse.Namespace) -> int:
+def _plan(targets: Sequence[Target], extensions: Extensions, options: argparse.Namespace) -> Plan:
+    system = SYSTEMS[targets[0].name][1]
+    known = {name: each for name, each in FAULTS.items() if name not in system.immune_to} | extensions.faults
+    names = list(known) if options.faults is None else [name for name in options.faults if name != "none"]
+    if unknown := [name for name in names if name not in known]:
+        raise ConfigError(f"there is no fault {unknown[0]!r} for this program; choose from {', '.join(known)} or none")
+    if reason := next(filter(None, map(why_untestable, targets)), None):
+        raise ConfigError(reason)
+    return Plan(
+        system=system,
+        seconds=60 * options.minutes,
+        workers=options.workers,
+        faults={name: known[name] for name in names},
+        named_faults=[name for name in names if options.faults or name in extensions.faults],
+        seed=options.seed,
+    )
+
+
+def _run(plan: Plan, targets: Sequence[Target], extensions: Extensions, directory: Path) -> tuple[list[Outcome], bool]:
+    """Return the outcomes, and whether the user has interrupted the run."""
     print(f"seed {plan.seed} (--seed {plan.seed} repeats the faults, but not the timing)", flush=True)
-    directory = _new_directory(options.results / "fleet", f"seed-{plan.seed}")
     print(escaped(f"history and database: {short_path(directory)}"), flush=True)
     outcomes = []
     with _counting_interrupts() as interrupts:
@@ -73,24 +91,22 @@ def _run(plan: Plan, targets: Sequence[Target], extensions: Extensions, options:
             own = _new_directory(directory, target.file.stem) if len(targets) > 1 else directory
             judge = Conductor(plan, target, own, interrupts).run()
             outcomes.append(_outcome(own / history.FILE_NAME, judge, extensions))
+            raise_if_refused()
             if interrupts.count:
                 print(f"interrupted after {len(judge.measurements.backlog)} s")
                 break
+    return outcomes, bool(interrupts.count)
 
+
+def _print_outcomes(plan: Plan, targets: Sequence[Target], outcomes: Sequence[Outcome], results: Path) -> None:
     print("", *map(escaped, summary(outcomes, list(plan.faults))), sep="\n")
     for target, outcome in zip(targets, outcomes, strict=False):
         if story := _print_findings(outcome):
             from chaos.fleet.regression import try_in_sequence  # noqa: PLC0415 - it imports pytest and Hypothesis
 
             print("\ntrying those calls in one process", flush=True)
-            alone = try_in_sequence(target, outcome, story, options.results)
+            alone = try_in_sequence(target, outcome, story, results)
             print(escaped(f"they fail there, too: {alone}") if alone else "no failure there, so no regression test")
-    print(f"\npicture: {_draw(outcomes, list(plan.faults), directory / 'picture.png')}")
-    experiment = ["--experiment", str(options.experiment)] if options.experiment else []
-    kept = [short_path(outcome.file.parent) for outcome in outcomes]
-    print(escaped(f"judge again: {python_command('chaos', 'judge', *kept, *experiment)}"))
-    status = _exit_status(outcomes)
-    return EXIT_INTERRUPTED if interrupts.count and status != EXIT_FAILED else status
 
 
 def judge_again(words: Sequence[str]) -> int:
@@ -98,13 +114,14 @@ def judge_again(words: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m chaos judge", description="Judge the history of a fleet again.")
     parser.add_argument("histories", type=Path, nargs="+", metavar="PATH", help="a history, or its directory")
     parser.add_argument("--experiment", type=Path, metavar="FILE", help=EXPERIMENT_HELP)
+    add_exceptions(parser.add_argument)
     options = parser.parse_args(words)
     try:
-        extensions = Extensions.load(options.experiment) if options.experiment else Extensions()
-        outcomes = [
-            _read(path / history.FILE_NAME if path.is_dir() else path, extensions) for path in options.histories
-        ]
-    except (BadExperiment, history.DamagedHistory, OSError) as error:
+        with command_in_sandbox(options):
+            extensions = Extensions.load(options.experiment) if options.experiment else Extensions()
+            files = [path / history.FILE_NAME if path.is_dir() else path for path in options.histories]
+            outcomes = [_read(file, extensions) for file in files]
+    except (BadExperiment, ConfigError, history.DamagedHistory, OSError) as error:
         return refuse(str(error))
     if len({outcome.system.items for outcome in outcomes}) > 1:
         return refuse("judge the histories of queues and of receivers separately")
@@ -173,6 +190,17 @@ def _draw(outcomes: Sequence[Outcome], faults: Sequence[str], file: Path) -> str
     return escaped(short_path(file))
 
 
+@contextmanager
+def _directory_of_run(options: argparse.Namespace) -> Iterator[Path]:
+    """The sandbox needs it before the input can be checked. So remove it again if the run has not begun."""
+    directory = _new_directory(options.results / "fleet", f"seed-{options.seed}")
+    try:
+        yield directory
+    finally:
+        with suppress(OSError):  # it is not empty
+            outside(directory.rmdir)
+
+
 def _new_directory(parent: Path, name: str) -> Path:
     """Create a directory. A seed does not repeat a run, so the files of an earlier one are never replaced."""
     parent.mkdir(parents=True, exist_ok=True)
@@ -222,6 +250,7 @@ def _parse_options(words: Sequence[str]) -> argparse.Namespace:
     files("--client", **several, help="run an event receiver instead, such as client.py, or two to compare")
     add("--experiment", type=Path, metavar="FILE", help=EXPERIMENT_HELP)
     add("--results", type=Path, default=DEFAULT_RESULTS, metavar="DIR", help="for what is kept (default: %(default)s)")
+    add_exceptions(add)
     options = parser.parse_args(words)
     if not 0 < options.minutes < math.inf:
         parser.error("--minutes must be a positive number")

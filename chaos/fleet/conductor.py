@@ -25,6 +25,7 @@ from chaos.fleet.supervisor import Fleet
 from chaos.fleet.system import System
 from chaos.hang_timer import TICK_S, HangTimer
 from chaos.runner import short_path
+from chaos.sandbox import raise_if_refused
 from chaos.targets import Target
 from chaos.trial import DATABASE_NAME
 
@@ -175,6 +176,7 @@ class Conductor:
 
     def _tick(self, state: str) -> None:
         time.sleep(TICK_S)
+        raise_if_refused()
         self._fleet.require_a_supervisor()
         seen = self._judge.measurements
         counts = f"{seen.calls:,} calls checked, {seen.delivered:,} {self.plan.system.items} delivered"

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from fencepost.base.text import redact
+
 FILE_NAME = "history.jsonl"
 BEGINNING = b'{"at":'
 POLL_S = 0.05
@@ -36,14 +38,26 @@ class HistoryWriter:
         return (time.monotonic_ns() - self._start_ns) // 1_000_000
 
     def log(self, kind: str, who: str = "", **details: object) -> None:
-        event = {"at": self.elapsed_ms(), "kind": kind, "who": who, **details}
-        line = f"{json.dumps(event, separators=(',', ':'), default=repr)}\n".encode()
+        event = {"at": self.elapsed_ms(), "kind": kind, "who": who, **_masked(details)}
+        line = f"{json.dumps(event, separators=(',', ':'), default=lambda value: redact(repr(value)))}\n".encode()
         if os.write(self._descriptor, line) < len(line):
             raise OSError("cannot write the history: the disk is full")
 
     def close(self) -> None:
         descriptor, self._descriptor = self._descriptor, -1  # a fault that never ends must not write to another file
         os.close(descriptor)
+
+
+def _masked(value: Any) -> Any:
+    """Mask the secrets in each string. In the finished line, a mask could take the place of a number."""
+    match value:
+        case str():
+            return redact(value)
+        case dict():
+            return {key: _masked(item) for key, item in value.items()}
+        case list() | tuple():
+            return list(map(_masked, value))
+    return value
 
 
 def read_events(file: Path, is_growing: Callable[[], bool] = lambda: False) -> Iterator[Event]:

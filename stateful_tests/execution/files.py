@@ -6,13 +6,15 @@ from pathlib import Path
 
 import psutil
 
+from fencepost.drivers.files.data_files import UNLOCKED_PREFIX
+
 RAM_DISK = "/dev/shm"  # noqa: S108 - only the parent of a private temporary directory
 
 
 def temporary_directory() -> tempfile.TemporaryDirectory[str]:
     """Create a directory, in memory if possible: on a disk, the tests would mostly wait for fsync."""
     parent = RAM_DISK if os.access(RAM_DISK, os.W_OK) else None
-    return tempfile.TemporaryDirectory(prefix="stateful-", dir=parent)
+    return tempfile.TemporaryDirectory(prefix=UNLOCKED_PREFIX, dir=parent)  # the sandbox allows those
 
 
 def count_descriptors(path: Path) -> int:

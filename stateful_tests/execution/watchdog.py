@@ -1,4 +1,4 @@
-"""Interrupts a call of the program under test that hangs."""
+"""Interrupts a call of the program under test that hangs, and any call once the sandbox has refused something."""
 
 import os
 import signal
@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from chaos import process
 from chaos.hang_timer import TICK_S, HangTimer
+from fencepost.base.notices import first_refusal
 
 SIGNAL = signal.SIGUSR2  # pytest-timeout uses SIGALRM
 
@@ -61,6 +62,7 @@ class Watchdog:
 
     def _watch(self, stop: threading.Event) -> None:
         while not stop.wait(TICK_S):
+            self.problem = self.problem or first_refusal()  # which the program may have caught
             if (call := self._call) and call.timer.has_run_out(os.getpid()):
                 self._interrupt(call)
 

@@ -24,7 +24,7 @@ ACCEPTED = True  # what send returns
 CLAIMED, _ = model.claim(TWO_JOBS, "w", 7, 1000)
 
 
-@pytest.fixture(scope="session", params=["run_once", "run_file"])
+@pytest.fixture(scope="module", params=["run_once", "run_file"])
 def run(request, worker):
     """One of the two functions. It takes a ``Database`` instead of a connection or a path."""
 

@@ -1,8 +1,10 @@
 """Writes a counterexample as a test: a list of calls, which depends neither on a seed nor on the rules."""
 
 import zlib
+from functools import partial
 from pathlib import Path
 
+from chaos.sandbox import outside
 from model.calls import REOPEN, Call, literal
 from model.tables import State
 from stateful_tests.execution.sequences import Counterexample
@@ -40,9 +42,15 @@ def write_regression_test(failure: Counterexample, directory: Path) -> Path:
         arguments=", ".join(arguments),
     )
     file = directory / f"test_{target.name}_{function}_{zlib.crc32(source.encode()):08x}.py"
-    directory.mkdir(parents=True, exist_ok=True)
-    file.write_text(source, encoding="utf-8")
+    outside(partial(_create, file, source))
     return file
+
+
+def _create(file: Path, source: str) -> None:
+    """An existing file has the same test, or the user's edit of it."""
+    file.parent.mkdir(parents=True, exist_ok=True)
+    if not file.is_file() or not file.stat().st_size:
+        file.write_text(source, encoding="utf-8")
 
 
 def _imports(failure: Counterexample) -> list[str]:

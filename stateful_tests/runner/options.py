@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from chaos.runner import DEFAULT_RESULTS
+from chaos.sandbox import add_exceptions, exceptions_in
 
 DESCRIPTION = """
 The CI gate of worker.py and client.py. It runs the kept regression tests, the state machines, the model check, the
@@ -24,6 +25,7 @@ def add_test_options(add: Callable[..., object]) -> None:
     add("--effort", type=_positive, metavar="N", help="multiply the random sequences, examples and kills by N")
     add("--widen", type=int, choices=range(3), metavar="N", help="add 1 or 2 to the bounds of the model check")
     add("--results", type=Path, metavar="DIR", help=f"for logs and regression tests (default: {DEFAULT_RESULTS})")
+    add_exceptions(add)
 
 
 def parse_options(words: list[str]) -> argparse.Namespace:
@@ -46,8 +48,11 @@ def parse_options(words: list[str]) -> argparse.Namespace:
 
 
 def as_words(options: argparse.Namespace, *names: str) -> list[str]:
-    """Return those of these options that have a value, as on a command line."""
-    return [f"--{name}={value}" for name in names if (value := getattr(options, name)) is not None]
+    """Return those of these options that have a value, and the exceptions to the sandbox, as on a command line."""
+    words = [f"--{name}={value}" for name in names if (value := getattr(options, name)) is not None]
+    return words + [
+        f"{kind.option}={name}" for kind, allowed in exceptions_in(options).names.items() for name in allowed
+    ]
 
 
 def _positive(text: str) -> float:

@@ -38,5 +38,4 @@ def test_each_flag_reaches_the_options_of_its_command(command, tmp_path, monkeyp
     monkeypatch.chdir(tmp_path)
     _, arguments, config = parse_command_line([command.name, *REQUIRED_ARGUMENTS.get(command.name, ())])
     command.make_options(Watched(**vars(arguments)), config)
-    # Every command gets the first two. The third is only accepted, as the sandbox always blocks the network.
-    assert vars(arguments).keys() - read - {"results", "unrecognized", "block_network"} == set()
+    assert vars(arguments).keys() - read - {"results", "unrecognized"} == set()  # every command gets these

@@ -21,6 +21,7 @@ from tests.harness.project import (
     append,
     edit,
     gate,
+    link_fencepost,
     paste,
     replace_fencepost_gate,
     run,
@@ -49,7 +50,12 @@ BROKEN_HEARTBEATS = [
     ),
 ]
 """One extends an expired lease, one accepts a duration of 0, and one checks the ticket before it takes the lock."""
-NOT_NEEDED = ["fencepost", "_fencepost_pytest", "pytest_timeout", "black", "jinja2", "rich", "sqlglot", "time_machine"]
+NOT_NEEDED = ["_fencepost_pytest", "pytest_timeout", "black", "jinja2", "rich", "sqlglot", "time_machine", "tomlkit"]
+WITHOUT_OTHER_PACKAGES = f"""
+import os, sys
+sys.modules.update(dict.fromkeys({NOT_NEEDED}))
+sys.path = [each for each in sys.path if not os.path.isdir(os.path.join(each, "fencepost"))]
+"""
 
 PROBE = """
 import os, pathlib, pytest
@@ -174,12 +180,13 @@ def test_the_first_failure_stops_the_gate_and_a_kill_is_kept_as_a_test():
 
 
 @pytest.mark.essential
-def test_a_verdict_that_is_not_fenceposts_is_left_alone():
-    Path("verdict.json").write_text("mine")
+@pytest.mark.parametrize("name", ["verdict.json", "gate.log"])
+def test_a_file_that_is_not_fenceposts_is_left_alone(name):
+    Path(name).write_text("mine")
     replace_stateful_tests("def test_it(): assert False")
     process = gate("--results", ".")
-    assert (process.returncode, Path("verdict.json").read_text()) == (2, "mine")
-    assert "verdict.json is not a report of Fencepost" in process.stdout
+    assert (process.returncode, Path(name).read_text()) == (2, "mine")
+    assert f"{name} is not a report of Fencepost" in process.stdout
 
 
 @pytest.mark.slow
@@ -266,9 +273,10 @@ def test_a_public_helper_fails_only_in_the_projects_own_file():
 
 @pytest.mark.slow
 def test_the_harness_runs_alone_with_three_packages_and_says_so(monkeypatch):
-    """The other packages of this environment are hidden, Fencepost among them."""
+    """The other packages of this environment are hidden, and Fencepost is only in the clone's src/."""
+    link_fencepost(monkeypatch)
     Path("hidden").mkdir()
-    Path("hidden/sitecustomize.py").write_text(f"import sys; sys.modules.update(dict.fromkeys({NOT_NEEDED}))")
+    Path("hidden/sitecustomize.py").write_text(WITHOUT_OTHER_PACKAGES)
     monkeypatch.setenv("PYTHONPATH", str(Path("hidden").resolve()))
     assert gate("check_mine.py").returncode == 2
     process = gate("--client", "client.py")
@@ -327,15 +335,11 @@ def test_widen_is_refused_if_only_fencepost_gate_runs():
     assert "error: --widen is for the harness" in process.stdout
 
 
-@pytest.mark.essential
-def test_with_block_network_a_solution_never_runs_outside_the_guard():
+def test_a_stored_block_network_leaves_the_harness_on():
     replace_fencepost_gate()
-    Path("mine.py").write_text("open('imported', 'w').close()")
-    process = gate("--worker", "mine.py", "--block-network")
-    assert not Path("imported").exists()
-    assert process.stdout.startswith(
-        "note: the harness cannot block the network, so only `fencepost gate` runs\nfencepost gate: "
-    )
+    replace_stateful_tests("def test_it(): assert False")
+    edit("pyproject.toml", "[tool.fencepost]\n", "[tool.fencepost]\nblock-network = true\n")
+    assert gate("-n1").stdout.endswith("verdict: invalid\n")
 
 
 @pytest.mark.slow
@@ -439,6 +443,9 @@ def test_however_the_tests_fail_the_gate_fails(source, message):
 def test_an_interrupt_leaves_no_process_behind(stop_signal):
     """A terminal sends its SIGINT to the whole group. A CI service may send SIGTERM only to the first process."""
     replace_stateful_tests("import pathlib, time\ndef test_it(): pathlib.Path('waiting').touch(); time.sleep(600)")
+    earlier = Path("fencepost-results/summary.md")
+    earlier.parent.mkdir()
+    earlier.write_text("## Fencepost: valid")
     command = [sys.executable, "-m", "stateful_tests", "--client", "client.py"]
     with psutil.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, process_group=0) as process:
         eventually(Path("waiting").exists)
@@ -448,4 +455,5 @@ def test_an_interrupt_leaves_no_process_behind(stop_signal):
     assert process.returncode == 130
     assert errors.endswith("interrupted\n")
     assert "verdict" not in output
+    assert not earlier.exists()
     assert [child for child in children if child.is_running()] == []

@@ -159,7 +159,7 @@ import socket
 with socket.create_server(("", 0)) as own:
     socket.create_connection(("localhost", own.getsockname()[1]))
 """
-    assert check(tmp_path, own + NOTES_IN_FILES, "-k", "answers", "--block-network").returncode == EXIT_VALID
+    assert check(tmp_path, own + NOTES_IN_FILES, "-k", "answers").returncode == EXIT_VALID
 
 
 @pytest.mark.slow
