@@ -59,7 +59,8 @@ def test_the_server_refuses_all_beyond_the_database_of_a_race(mine, statement):
 
 def test_a_temporary_server_lets_a_migration_do_all_but_reach_the_machine(tmp_path):
     with fencepost.postgres() as url:
-        execute(url, "CREATE TABLE t ()", "ALTER TABLE t OWNER TO postgres", "TABLE t", "CREATE ROLE r", "DROP ROLE r")
+        execute(url, "CREATE TABLE t ()", "ALTER TABLE t OWNER TO postgres", "TABLE t")
+        execute(url, "CREATE ROLE r", "ALTER TABLE t OWNER TO r", "SET session_replication_role = replica")
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             execute(url, f"COPY t TO '{tmp_path}/dump'")
 

@@ -72,10 +72,12 @@ def create_role(client: Client, name: str, password: str, *, owns_server: bool) 
             raise
 
 
-def equip_database(client: Client, name: str, *, owns_public: bool) -> None:
+def equip_database(client: Client, name: str, *, owns_server: bool, owns_public: bool) -> None:
     """Give the role what it needs in a new database of its own, as far as the client's user can."""
     if _is_superuser(client):
         statements = [_EXTENSIONS, _STATISTICS]
+        if owns_server:  # or a table could not be given to another role
+            statements.append("GRANT CREATE ON SCHEMA public TO PUBLIC")
         if not owns_public:
             statements.append("ALTER SCHEMA public OWNER TO {role}")
         client.query("; ".join(statements).format(name=literal(name), role=identifier(name)))

@@ -170,7 +170,9 @@ class Databases:
         if template == EMPTY_TEMPLATE:  # any other has this already
             with self._client(name) as client:
                 self._require_name(client.query("SELECT current_database()")[0][0], name)
-                roles.equip_database(client, owner, owns_public=int(version) >= VERSION_15)
+                roles.equip_database(
+                    client, owner, owns_server=self._server.is_temporary, owns_public=int(version) >= VERSION_15
+                )
 
     def drop_with_prefix(self, prefix: str) -> None:
         """Drop all databases whose names begin with ``prefix``."""
