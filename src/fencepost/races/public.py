@@ -98,7 +98,7 @@ def race(
             shared files, by name, pattern or directory; ``"cache"``; ``"redis"``; ``"hidden-commit"``; and tables.
         allow_hosts: The other servers to which they may connect, as ``HOST``, ``HOST:PORT`` or the path of a socket.
         allow_paths: The other files and directories that they may change. These are not restored.
-        allow_programs: The programs that they may start. Nothing confines these.
+        allow_programs: The programs that they may start, and ``"ctypes"``. Nothing confines these.
 
     Returns:
         How much was explored, if no schedule fails.

@@ -9,8 +9,9 @@ named (``Policy``). Two layers enforce it:
 Each way in has a subclass of ``audit.Sandbox``:
 
 - ``runs.RunSandbox`` is for the calls that the user has written. It lets ordinary code work, with ``databases``,
-  ``listeners`` and ``logs``. The processes of the gate and of reproducers ``entry.enter`` it for good, with the
-  kernel's ``confinement``. ``fencepost.race`` applies only the first layer, and only to its actors.
+  ``listeners``, ``logs`` and a ``home``. The processes of the gate and of reproducers ``entry.enter`` it for good, with
+  the kernel's ``confinement``, and the harness does the like. ``fencepost.race`` applies only the first layer, and only
+  to its actors.
 - The plugin's replays are forks of a test, so their sandbox also cuts them off from what is open already
   (``descriptors``), and notices an attempt to use that (``tripwires``).
 
@@ -19,5 +20,5 @@ Invariants
 - A refusal comes before the action, and counts even if the code catches the exception.
 - The kernel's layer holds for every thread and descendant, and cannot be left. So whatever Fencepost itself needs there
   must be in the permit, or go through the ``outbox``.
-- A program that the kernel cannot confine starts only if the user has named it.
+- A program, or ``c_code``, that the kernel cannot confine runs only if the user has named it.
 """
