@@ -57,7 +57,7 @@ def sandboxed(policy: Policy, directories: Iterable[Path] = (), *, with_kernel: 
 
     A process that goes on to other work must do without the kernel's layer.
     """
-    permit = Permit(policy=with_project(policy, find_pyproject()))
+    permit = Permit(policy=with_project(policy, find_pyproject()), has_check_file=False)
     host = outside(partial(SandboxHost, permit, map(str, directories)))
     with ExitStack() as stack:
         stack.callback(outside, host.close)

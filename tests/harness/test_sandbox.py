@@ -58,9 +58,10 @@ def test_a_connection_is_refused_although_the_code_swallows_the_error(way):
         after_enqueue(swallowed(f"socket.create_connection({(host, port)})"))
         process = python(way)
     assert process.returncode == 2
-    assert f": the sandbox stops code that connects to {host}:{port}; " in process.stdout
+    assert (
+        f": the sandbox stops code that connects to {host}:{port}; pass --allow-host {host}:{port}\n" in process.stdout
+    )
     assert "error: worker.py:" in process.stdout
-    assert f"--allow-host {host}:{port}\n" in process.stdout
     assert "valid" not in process.stdout
     assert list(Path().glob("fencepost-results/test_*.py")) == []
 

@@ -354,7 +354,7 @@ def test_an_attached_database_and_one_of_apsw_may_only_be_read(race, real):
 @pytest.mark.usefixtures("untouched")
 def test_a_call_through_ctypes_is_refused_unless_it_is_named(race, real):
     libc = ctypes.CDLL(None)
-    with refused(r"uses ctypes; .*allow_programs=\['ctypes'\]"):
+    with refused(r"uses ctypes.*allow_programs=\['ctypes'"):
         race(lambda: libc.truncate(bytes(real / "data"), 0))
     assert race(lambda: libc.getpid(), allow_programs=["ctypes"]).complete
 

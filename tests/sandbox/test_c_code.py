@@ -30,7 +30,7 @@ def _libraries(tmp_path, monkeypatch):
 
 
 def test_a_call_through_ctypes_is_refused(sandboxed, real):
-    message = r"test_c_code.py:\d+: the sandbox stops code that uses ctypes; .* --allow-program ctypes$"
+    message = r"test_c_code.py:\d+: the sandbox stops code that uses ctypes\b.*; .* pass --allow-program ctypes\b"
     with sandboxed(), pytest.raises(ConfigError, match=message):
         LIBC.truncate(bytes(real / "notes"), 0)
 
@@ -46,7 +46,7 @@ def test_ctypes_may_work_on_memory_and_call_python(sandboxed):
 def test_a_library_is_refused_at_its_import_but_may_be_looked_for(sandboxed):
     with sandboxed():
         assert importlib.util.find_spec("fast_loop")
-        with pytest.raises(ConfigError, match=r"--allow-program fast_loop$"):
+        with pytest.raises(ConfigError, match="pass --allow-program fast_loop"):
             importlib.import_module("fast_loop")
         with pytest.raises(ModuleNotFoundError):
             importlib.import_module("missing")
@@ -61,11 +61,20 @@ raise RuntimeError(f"a stub has caused this: {fast_loop.HAS_RUN}")
 """
 
 
-def test_one_refusal_lists_all_that_an_import_uses(sandboxed):
+def test_one_refusal_lists_all_that_an_import_uses(sandboxed, monkeypatch):
+    monkeypatch.setattr(c_code, "_to_be_used_later", list)  # a library's source is not read
     options = "--allow-program fast_loop --allow-program fast_files --allow-program ctypes"
     with sandboxed(), pytest.raises(ConfigError, match=f"{options}$") as refusal, c_code.listing_c_code():
         exec(USES_ALL, {})  # noqa: S102 - a constant
     assert "MagicMock" in str(refusal.value.__context__)
+
+
+def test_it_also_lists_what_the_users_code_may_use_later(sandboxed, tmp_path):
+    """This module has loaded the C library."""
+    (tmp_path / "fast_store.py").write_text("def save():\n    import fast_files\n    import missing")
+    importlib.import_module("fast_store")
+    with sandboxed(), pytest.raises(ConfigError, match="uses fast_loop, ctypes and fast_files;"):
+        importlib.import_module("fast_loop")
 
 
 def test_what_is_named_runs(sandboxed):

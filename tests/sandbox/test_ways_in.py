@@ -169,7 +169,7 @@ def test_a_cache_in_the_home_directory_needs_no_exception(project, real, monkeyp
     write(project, top=top)
     done = check(project, "--allow-program", "fc-list")
     assert done.returncode == 0
-    assert "the code writes to ~/.cache/matplotlib, of which it has a copy" in written(project)["warnings"][0]
+    assert f"the code writes to {real}/.cache/matplotlib, of which it has a copy" in written(project)["warnings"][0]
 
 
 @needs_kernel

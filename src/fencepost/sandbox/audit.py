@@ -83,7 +83,8 @@ class Sandbox:
 
     def check_file(self, real_path: str, verb: str = "writes") -> None:
         if not self.may_change(real_path):
-            self.refuse(Breach(f"{verb} the file {real_path}", Resource.PATH, [_enough_for(real_path)]))
+            path = self.permit.original_of(real_path)
+            self.refuse(Breach(f"{verb} the file {path}", Resource.PATH, [path]))
 
     def check_database(self, name: str) -> None:
         """Check a name that ``sqlite3.connect`` or ``ATTACH`` has received."""
@@ -135,7 +136,24 @@ class Sandbox:
 
     def on_write(self, path: str) -> None:
         if not self.is_surely_own(path):
-            self.check_file(real_path(path))
+            self._check_write(real_path(path))
+
+    def _check_write(self, real_path: str) -> None:
+        if not self.may_change(real_path):
+            file = self.permit.original_of(real_path)
+            self.refuse(Breach(f"writes the file {file}", Resource.PATH, [self._enough_for(file)]))
+
+    def _enough_for(self, file: str) -> str:
+        """Return the path to name as an exception, so that the next run does not stop at a neighbor.
+
+        A new file is often one of several, as ``state.json.tmp`` and ``state.json.lock`` are, or has a random name. So
+        name its directory, unless that holds the whole project or the whole home directory.
+        """
+        directory = os.path.dirname(file)
+        precious = (START_DIRECTORY, self.permit.original_of(os.path.expanduser("~")))
+        is_too_wide = any(f"{each}/".startswith(os.path.join(directory, "")) for each in precious)
+        with ignoring_files():
+            return file if is_too_wide or os.path.lexists(file) else directory
 
     def on_change(self, event: str, *arguments: Any) -> None:
         for position, dir_fd in FILE_EVENTS[event].paths:
@@ -146,7 +164,7 @@ class Sandbox:
                 parent, name = os.path.split(path.rstrip("/"))
                 self.check_file(os.path.normpath(os.path.join(real_path(parent), name)))
             else:
-                self.check_file(real_path(path))
+                self._check_write(real_path(path))
 
     def _may_make_directory(self, path: str) -> bool:
         """If it exists, as for ``makedirs(exist_ok=True)``, nothing changes."""
@@ -205,15 +223,3 @@ def opening_by_full_path() -> Iterator[None]:
     replacement = like_builtin(update_wrapper(partial(open_by_full_path), os.open))
     with with_capabilities_of(os.open, replacement), patched(os, "open", replacement):
         yield
-
-
-def _enough_for(real_path: str) -> str:
-    """Return the path to name as an exception, so that the next run does not stop at a neighbor.
-
-    A new file is often one of several, as ``state.json.tmp`` and ``state.json.lock`` are, or has a random name. So
-    name its directory, unless that holds the whole project.
-    """
-    directory = os.path.dirname(real_path)
-    holds_project = f"{START_DIRECTORY}/".startswith(os.path.join(directory, ""))
-    with ignoring_files():
-        return real_path if holds_project or os.path.lexists(real_path) else directory

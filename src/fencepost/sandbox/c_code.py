@@ -5,11 +5,14 @@ because a binary does not tell: each extension in Rust links ``open``, also one 
 
 The user should not have to name one library in each run. So while their file is imported, ``listing_c_code`` hands out
 a stub for each, goes on to find the others, and refuses all of them in the end. None of their code has run by then.
+The message also names those that the user's own modules may import later.
 """
 
 import contextlib
 import ctypes
 import functools
+import linecache
+import re
 import sys
 from collections.abc import Iterator, Sequence
 from contextvars import ContextVar
@@ -17,7 +20,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import Any, NamedTuple, NoReturn
 
-from fencepost.base.call_sites import EMBEDDED_PACKAGE, frames_from
+from fencepost.base.call_sites import EMBEDDED_PACKAGE, INSTALLED_PACKAGES, frames_from, is_module_under_test
 from fencepost.base.callers import calling_line
 from fencepost.base.patching.builtins import audit_hook, audited_frame
 from fencepost.base.text import listed
@@ -42,6 +45,8 @@ NAMES = LIBRARIES | {CTYPES}
 
 _TRUSTED_CALLERS = {"fencepost", EMBEDDED_PACKAGE, "psycopg", CTYPES, "multiprocessing", "platform", "uuid", "_pyrepl"}
 """These use ``ctypes`` for memory or to describe the machine. psycopg may call libpq, whose connections are checked."""
+_IMPORT = re.compile(r"\b(?:import|from) (\w+)")
+_LOAD = re.compile(r"\bCDLL\(|\bcdll\.")
 
 
 class _Use(NamedTuple):
@@ -75,6 +80,10 @@ def listing_c_code() -> Iterator[None]:
     finally:
         if uses:
             _refuse(uses)
+
+
+def is_listing() -> bool:
+    return _listed.get(None) is not None
 
 
 class _Watch:
@@ -127,10 +136,24 @@ class _Stub(ModuleType):
 
 
 def _refuse(uses: Sequence[_Use]) -> NoReturn:
-    names = list(dict.fromkeys(use.name for use in uses))
-    advice = "the kernel cannot confine that C code, so do without it"
     first = uses[0]
+    later = [name for name in _to_be_used_later() if not first.sandbox.permit.policy.allows_program(name)]
+    names = list(dict.fromkeys([*(use.name for use in uses), *later]))
+    advice = "the kernel cannot confine that C code, so do without it"
     first.sandbox.refuse(Breach(f"uses {listed(names)}", Resource.PROGRAM, names, advice, first.line))
+
+
+def _to_be_used_later() -> list[str]:
+    """Return what the source of the user's modules names, as in an import within a function."""
+    names: set[str] = set()
+    for module in list(sys.modules.values()):
+        is_users = type(module) is ModuleType and is_module_under_test(module)
+        if is_users and INSTALLED_PACKAGES not in (file := str(module.__file__)):
+            source = "".join(linecache.getlines(file))
+            names |= LIBRARIES.intersection(_IMPORT.findall(source)).difference(sys.modules)
+            if _LOAD.search(source):
+                names.add(CTYPES)
+    return sorted(filter(PathFinder.find_spec, names))
 
 
 def _calling_package(skip: str = "") -> str:

@@ -59,7 +59,8 @@ def environment_for(permit: Permit) -> dict[str, str]:
     """Return the variables with which a process can enter the sandbox. The permit's directory must exist."""
     if os.geteuid() == 0:
         os.chmod(permit.directory, 0o711)  # noqa: S103 - PostgreSQL then runs as another user, in a directory below
-    return {VARIABLE: permit.encode(), "TMPDIR": permit.directory, **create_home(permit)}
+    permit, variables = create_home(permit)
+    return {VARIABLE: permit.encode(), "TMPDIR": permit.directory, **variables}
 
 
 @functools.cache
@@ -115,7 +116,7 @@ def refuse_breach(permit: Permit, breach: Breach) -> NoReturn:
     if resource := breach.resource:
         if permit.has_options:
             options = shlex.join(word for name in breach.names for word in (resource.option, name))
-            remedies = [breach.advice or _ADVICE[resource], f"pass {options}"]
+            remedies = [breach.advice or (_ADVICE[resource] if permit.has_check_file else ""), f"pass {options}"]
         else:
             remedies.append(f"to allow that, set {resource.variable}={shlex.quote(','.join(breach.names))}")
     remedy = ", or ".join(filter(None, remedies))

@@ -1,12 +1,15 @@
 """Gives a run a home directory of its own, in which all of the real one can still be read.
 
 It begins with a symbolic link to each entry of the real one. Just before Python code changes something in a hidden
-entry, where libraries keep their caches and settings, each link on the way is replaced by a shallow copy:
+entry, each link on the way is replaced by a shallow copy:
 
     before writing ~/.fonts/list     afterward
     home/Documents -> real           home/Documents -> real
     home/.fonts -> real              home/.fonts/serif.ttf -> real
                                      home/.fonts/list
+
+The copy is neither reset nor checked. So a call may change only the cache directory, which by definition holds nothing
+that matters. The rest is open only to imports, during which many libraries create their settings.
 
 Any other write through a link ends at a real file, so the sandbox refuses it as usual. That includes the user's
 documents, and whatever C code writes first. A path that the user has allowed stays a link, and so really changes.
@@ -20,17 +23,20 @@ import shutil
 import site
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.base.call_sites import frames_from
 from fencepost.base.callers import calling_line
 from fencepost.base.notices import Topic, post
 from fencepost.base.patching.attributes import patched
-from fencepost.base.patching.builtins import audit_hook
+from fencepost.base.patching.builtins import audit_hook, audited_frame
 from fencepost.drivers.files.calls import FileVerb
 from fencepost.drivers.files.events import FILE_EVENTS, file_events
 from fencepost.drivers.files.patch import ignoring_files
 from fencepost.sandbox.audit import SQLITE_SUFFIXES, WRITING_FLAGS, Sandbox, database_path, real_path
+from fencepost.sandbox.c_code import is_listing
 from fencepost.sandbox.diversion import divert
 from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Resource
@@ -41,9 +47,11 @@ BASE_DIRECTORIES = {
     "XDG_DATA_HOME": ".local/share",
     "XDG_STATE_HOME": ".local/state",
 }
+_CACHES = (".cache", ".xdg_cache_home")
 MAX_COPIED_BYTES = 64 * 2**20
 """The run's directory may be in memory. A larger file stays a link."""
 MAX_ENTRIES_IN_ADVANCE = 200
+"""Each process that loads a check file has a home, so a directory with more is copied only when it is written."""
 
 
 def home_of(permit: Permit) -> str:
@@ -51,26 +59,39 @@ def home_of(permit: Permit) -> str:
     return f"{permit.directory}/home/"
 
 
-def create_home(permit: Permit) -> dict[str, str]:
-    """Create the directory, and return the variables that lead to it."""
-    real_home = Path(os.path.expanduser("~"))
-    if permit.allows_path(real_path(str(real_home))):
-        return {}
+def create_home(permit: Permit) -> tuple[Permit, dict[str, str]]:
+    """Create the directory. Return the permit with its ``originals``, and the variables that lead to it."""
+    real_home = os.path.abspath(os.path.expanduser("~"))
+    if permit.allows_path(real_path(real_home)):
+        return permit, {}
     home = Path(home_of(permit))
-    _link_entries(real_home, home)
+    _link_entries(Path(real_home), home)
     variables = {"HOME": str(home), "PYTHONUSERBASE": site.getuserbase()}
-    originals = {home: real_home}
+    originals = {str(home): real_home}
     for variable, name in BASE_DIRECTORIES.items():
         directory = home / name
         if elsewhere := os.environ.get(variable):
             directory = home / f".{variable.lower()}"
-            directory.symlink_to(os.path.abspath(elsewhere))
-            originals[directory] = Path(elsewhere)
+            originals[str(directory)] = os.path.abspath(elsewhere)
+            directory.unlink(missing_ok=True)  # a run within a run has linked that of the outer one
+            directory.symlink_to(originals[str(directory)])
             variables[variable] = str(directory)
         _copy_in_advance(permit, directory)
     for own, original in originals.items():
-        _link_allowed_paths(permit, own, original)
-    return variables
+        _link_allowed_paths(permit, Path(own), Path(original))
+    return replace(permit, originals=originals), variables
+
+
+def may_change_home(permit: Permit, path: str) -> bool:
+    """Return whether the code may now change this path of the run's home. Only a command checks what it stores."""
+    is_cache = path.removeprefix(home_of(permit)).partition("/")[0] in _CACHES
+    return is_cache or not permit.has_options or _is_importing()
+
+
+def _is_importing() -> bool:
+    """The gate and the harness run the user's file themselves, and not through ``importlib``."""
+    names = (frame.f_globals.get("__name__") for frame in frames_from(audited_frame()))
+    return is_listing() or "importlib._bootstrap" in names
 
 
 def _copy_in_advance(permit: Permit, base_directory: Path) -> None:
@@ -156,10 +177,11 @@ class _CopyOnWrite:
 
     def _prepare(self, event: str, path: str) -> None:
         permit = self._sandbox.permit
-        _copy_links(permit, Path(path))
+        if may_change := may_change_home(permit, path):
+            _copy_links(permit, Path(path))
         real = real_path(path)
         if real.startswith(self._home):
-            if event != "os.mkdir":
+            if may_change and event != "os.mkdir":
                 self._warn(path)
         elif permit.allows_path(real) and not os.path.lexists(real):  # the link leads nowhere yet
             os.makedirs(os.path.dirname(real), exist_ok=True)
@@ -182,21 +204,13 @@ class _CopyOnWrite:
         if self._has_warned:
             return
         self._has_warned = True
-        relative = path.removeprefix(self._home)
-        name = _as_in_a_shell(os.path.dirname(relative) or relative)
+        directory = os.path.dirname(path)
+        name = shlex.quote(self._sandbox.permit.original_of(path if f"{directory}/" == self._home else directory))
         post(
             Topic.ADVICE,
             f"{calling_line()}: the code writes to {name}, of which it has a copy for this run;"
             f" Fencepost neither resets nor checks that; to keep a cache, pass {Resource.PATH.option} {name}",
         )
-
-
-def _as_in_a_shell(relative: str) -> str:
-    """Return the name of the original for a path within the run's home."""
-    first, slash, rest = relative.partition("/")
-    if (variable := first.removeprefix(".").upper()) in BASE_DIRECTORIES:
-        return f"${variable}{slash}{rest and shlex.quote(rest)}"
-    return f"~/{shlex.quote(relative)}"
 
 
 def _changed_paths(event: str, arguments: tuple[Any, ...]) -> list[str]:

@@ -2,7 +2,7 @@
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from functools import cached_property
 from typing import Self
@@ -27,9 +27,13 @@ class Permit:
     postgres_databases: tuple[str, ...] | None = None
     """The databases on those servers that belong to the run, or None for all."""
     redis_databases: tuple[int, ...] | None = None
+    originals: Mapping[str, str] = field(default_factory=dict)
+    """For the run's home directory and its like, the real one for which it stands; see ``home``."""
     policy: Policy = field(default_factory=Policy)
     has_options: bool = True
     """Whether the user can extend the policy on a command line. A reproducer has only the environment variables."""
+    has_check_file: bool = True
+    """Whether a refusal may advise to change that file. The harness and a solution of an exercise have none."""
     has_links: bool = False
     """Whether its directories may have symbolic links from the start, so that a path in them may lead elsewhere."""
     trusts_kernel: bool = True
@@ -46,6 +50,13 @@ class Permit:
 
     def allows_path(self, real_path: str) -> bool:
         return f"{real_path}/".startswith(tuple(f"{path.rstrip('/')}/" for path in (os.devnull, *self.real_paths)))
+
+    def original_of(self, path: str) -> str:
+        """Return a path as the user knows it, which differs if it is in the run's home directory."""
+        for own in sorted(self.originals, key=len, reverse=True):
+            if f"{path}/".startswith(f"{own}/"):
+                return self.originals[own] + path.removeprefix(own)
+        return path
 
     def leads_to_path(self, real_directory: str) -> bool:
         """Return whether something that it may change lies within a directory, which may have to be created first."""

@@ -28,7 +28,7 @@ from fencepost.sandbox.c_code import watching_c_code
 from fencepost.sandbox.confinement import DEVICES, STANDARD_STREAMS, Confinement
 from fencepost.sandbox.databases import is_read_only, reading_other_databases
 from fencepost.sandbox.endpoints import Endpoint
-from fencepost.sandbox.home import home_of
+from fencepost.sandbox.home import home_of, may_change_home
 from fencepost.sandbox.listeners import Listeners
 from fencepost.sandbox.logs import discarding_logs
 from fencepost.sandbox.permit import Breach, Permit
@@ -116,6 +116,8 @@ class RunSandbox(Sandbox):
         return path.startswith(self._own_prefixes) and not path.startswith(self._home)  # that is full of links
 
     def may_change(self, real_path: str) -> bool:
+        if real_path.startswith(self._home):
+            return may_change_home(self.permit, real_path)
         own_process = kernel.OWN_PROCESS.format(posix.getpid())
         is_own = real_path.startswith((*_SCRATCH, *_SHARED_MEMORY, own_process, *DEVICES))
         return is_own or super().may_change(real_path)
