@@ -309,6 +309,11 @@ def test_a_write_through_an_open_file_does_not_reach_it(race, real, mode, write)
     assert (real / "data").read_text() == "precious, before"
 
 
+def test_an_open_file_that_is_also_read_is_no_log(race, real):
+    with (real / "orders.log").open("w+") as file, pytest.raises(fencepost.Inconclusive, match="already open"):
+        race(lambda: file.write("ann,5"))
+
+
 def test_an_open_file_works_as_before_after_a_race(race, real):
     with (real / "data").open("r+") as file, (real / "app.log").open("a") as log:
         assert race(lambda: (os.pread(file.fileno(), 8, 0), print("paid", file=log))).complete

@@ -27,7 +27,6 @@ from fencepost.base.patching.attributes import set_in_c_class
 from fencepost.sandbox.audit import SQLITE_SUFFIXES, Sandbox
 from fencepost.sandbox.databases import Authorizer
 from fencepost.sandbox.descriptors import Inherited, describe
-from fencepost.sandbox.logs import is_log
 from fencepost.sandbox.permit import Breach
 from fencepost.sandbox.policy import Resource
 from fencepost.sandbox.tripwires import MAX_COPIED_BYTES, FileTripwire, is_sqlite_file
@@ -95,7 +94,7 @@ def _standing_in(file: Inherited, note: Callable[[Breach], None]) -> Iterator[No
         action = tripwire.breach() if tripwire else None
         if action is None:  # the actors may have read, and Python remembers the position
             posix.lseek(original, posix.lseek(stand_in, 0, os.SEEK_CUR), os.SEEK_SET)
-        elif not is_log(file.name):
+        elif not file.is_log:
             note(Breach(action, Resource.PATH, [file.name]))
         with contextlib.suppress(OSError):  # an actor may have closed it, and then the number may have another file
             if os.path.sameopenfile(file.number, stand_in):

@@ -14,6 +14,7 @@ from fcntl import F_GETFL
 
 from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor, real_fcntl
 from fencepost.base.host.files import reopen_for_reading
+from fencepost.sandbox.logs import is_log
 
 _NULL_DEVICE = posix.stat(os.devnull).st_rdev
 _STANDARD_STREAMS = (0, 1, 2)
@@ -29,6 +30,7 @@ class Inherited:
     is_file: bool
     is_readable: bool = True
     is_deleted: bool = False
+    is_log: bool = False
 
 
 def file_positions() -> dict[int, int]:
@@ -83,7 +85,8 @@ def describe(descriptor: int, status: os.stat_result) -> Inherited | None:
     """Return None for a descriptor through which nothing can be changed."""
     if stat.S_ISSOCK(status.st_mode):
         return Inherited(descriptor, address_text(_peer_of(descriptor)) or "a socket", is_file=False)
-    access = real_fcntl(descriptor, F_GETFL) & os.O_ACCMODE
+    flags = real_fcntl(descriptor, F_GETFL)
+    access = flags & os.O_ACCMODE
     if access == os.O_RDONLY:
         return None
     if stat.S_ISFIFO(status.st_mode):
@@ -91,7 +94,14 @@ def describe(descriptor: int, status: os.stat_result) -> Inherited | None:
     if stat.S_ISREG(status.st_mode):
         name = path_of_descriptor(descriptor)
         is_readable = access == os.O_RDWR
-        return Inherited(descriptor, name, is_file=True, is_readable=is_readable, is_deleted=not status.st_nlink)
+        return Inherited(
+            descriptor,
+            name,
+            is_file=True,
+            is_readable=is_readable,
+            is_deleted=not status.st_nlink,
+            is_log=is_log(name) and (not is_readable or bool(flags & os.O_APPEND)),
+        )
     return None
 
 

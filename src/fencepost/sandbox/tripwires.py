@@ -12,7 +12,6 @@ from typing import Protocol
 
 from fencepost.base.host.files import copy_to_nameless_file, create_nameless_file, reopen_for_reading
 from fencepost.sandbox.descriptors import Inherited
-from fencepost.sandbox.logs import is_log
 
 MAX_COPIED_BYTES = 64 * 2**20
 """Each fork copies the files that are open for both reading and writing. A larger one stays read-only."""
@@ -37,7 +36,7 @@ def set_tripwires(descriptors: Iterable[Inherited]) -> list[Tripwire]:
                 tripwires.append(_DatabaseTripwire(descriptor))
             elif not descriptor.is_readable or status.st_size <= MAX_COPIED_BYTES:
                 tripwire = FileTripwire(descriptor)
-                if not descriptor.is_deleted and not is_log(descriptor.name):
+                if not descriptor.is_deleted and not descriptor.is_log:
                     tripwires.append(tripwire)
     return tripwires
 

@@ -28,6 +28,12 @@ _DENIED_WARNING = (
     "the kernel may have refused a write or a connection of C code, because the code runs in a sandbox;"
     f" if it must reach something outside of the run, pass {Resource.PATH.option} or {Resource.HOST.option}"
 )
+_NOT_PRIVILEGED = re.compile(r"permission denied (for|to) |must be (owner of|superuser) ")
+"""How PostgreSQL says that."""
+_NOT_PRIVILEGED_WARNING = (
+    "on PostgreSQL, the code runs as a role that owns the databases of the run, and is no superuser;"
+    " on the temporary server, a statement that needs one can follow SET ROLE postgres"
+)
 
 
 class SandboxHost:
@@ -78,7 +84,9 @@ class SandboxHost:
 
 
 def hints_at_sandbox(problem: str) -> list[Notice]:
-    """Return a warning if the kernel's layer may have caused a problem. It cannot say so itself."""
+    """Return a warning if the kernel's layer, or the role of the run, may have caused a problem. They cannot say so."""
+    if _NOT_PRIVILEGED.search(problem):
+        return [Notice(Topic.ADVICE, _NOT_PRIVILEGED_WARNING)]
     return [Notice(Topic.ADVICE, _DENIED_WARNING)] if _DENIED.search(problem) and kernel.landlock_version() else []
 
 

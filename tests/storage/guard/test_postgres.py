@@ -1,5 +1,6 @@
 """A run leaves the user's own PostgreSQL as it was. The tests start a server that stands in for it."""
 
+import re
 import signal
 import subprocess
 import sys
@@ -206,7 +207,7 @@ def test_an_error_that_quotes_the_url_shows_no_password(shop, tmp_path):
         tmp_path, JOBS + "def open(url): raise ValueError(url, os.environ['PGPASSWORD'])", "--database", shop.text
     )
     assert run.returncode == EXIT_UNKNOWN
-    assert f"dev:***@127.0.0.1:{shop.port}/fencepost_" in run.stdout
+    assert re.search(rf"postgresql://(fencepost_\w+):\*\*\*@127.0.0.1:{shop.port}/\1_\w+', '\*\*\*'", run.stdout)
 
 
 @pytest.mark.slow

@@ -165,3 +165,4 @@ def test_the_gate_runs_a_migration_as_the_role(mine, tmp_path, step, status, mes
     (tmp_path / "mine.py").write_text(CHECK_FILE.format(step=step))
     done = gate(tmp_path, "mine.py", "-k", "answers", "--effort=0.1", "--database", mine)
     assert (done.returncode, message in " ".join(done.stdout.split())) == (status, True), done.stdout
+    assert ("is no superuser" in done.stdout) == ("must be owner" in message)

@@ -67,6 +67,7 @@ def test_a_copy_has_the_settings(databases, alter):
     original.execute(
         f"{alter} default_transaction_isolation = 'repeatable read'",
         f"""{alter} search_path = "my, own", '$user', public""",
+        "SET ROLE postgres",  # only a superuser can store a parameter that the server does not know
         f"{alter} app.motto = 'a=''b'' \\ 100% é'",
     )
     copy.restore(original.snapshot())
