@@ -54,7 +54,7 @@ NOT_NEEDED = ["_fencepost_pytest", "pytest_timeout", "black", "jinja2", "rich", 
 WITHOUT_OTHER_PACKAGES = f"""
 import os, sys
 sys.modules.update(dict.fromkeys({NOT_NEEDED}))
-sys.path = [each for each in sys.path if not os.path.isdir(os.path.join(each, "fencepost"))]
+sys.path = [each for each in sys.path if not os.path.isfile(os.path.join(each, "fencepost", "__init__.py"))]
 """
 
 PROBE = """
