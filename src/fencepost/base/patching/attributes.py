@@ -75,6 +75,8 @@ def patched_everywhere(replacements: Mapping[object, object]) -> Iterator[None]:
             if module_name in ("posix", "_io") or not issubclass(type(module), type(sys)):
                 continue
             namespace = object.__getattribute__(module, "__dict__")  # `vars` would load a lazy module
+            if types.isdisjoint(map(type, list(namespace.values()))):  # as for most modules; this loop runs in C
+                continue
             for name, value in list(namespace.items()):
                 if type(value) in types and value in replacements:
                     namespace[name] = replacements[value]
