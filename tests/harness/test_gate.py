@@ -279,8 +279,11 @@ def test_the_harness_runs_alone_with_three_packages_and_says_so(monkeypatch):
     Path("hidden/sitecustomize.py").write_text(WITHOUT_OTHER_PACKAGES)
     monkeypatch.setenv("PYTHONPATH", str(Path("hidden").resolve()))
     assert gate("check_mine.py").returncode == 2
+    earlier = Path("fencepost-results/summary.md")
+    earlier.parent.mkdir()
+    earlier.write_text("## Fencepost: valid")
     process = gate("--client", "client.py")
-    assert process.returncode == 0
+    assert (process.returncode, earlier.exists()) == (0, False)
     assert "It has run alone, because the package fencepost is not installed\nnot checked: " in process.stdout
     assert re.search(r"model/client.py: \d+ states, [\d,]+ transitions \(calls <= 4, ledger <= 3\)\n", process.stdout)
     assert re.search(r"client.py: \d+ situations, and \d+ random sequences of [\d,]+ calls\n", process.stdout)

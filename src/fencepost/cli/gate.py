@@ -15,7 +15,7 @@ from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.files import JUNIT_FILE_NAME, claim_results_directory, withdraw_green_reports
+from fencepost.gate.report.directory import JUNIT_FILE, claim_results_directory, withdraw_green_reports
 from fencepost.gate.report.outcomes import path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.gate.results import random_seed
@@ -124,7 +124,7 @@ def _arguments_to_repeat(options: GateOptions) -> list[str]:
 
 
 def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
-    arguments = ["-c", str(plugin.INI_FILE), "--rootdir", os.getcwd(), "--junitxml", str(results / JUNIT_FILE_NAME)]
+    arguments = ["-c", str(plugin.INI_FILE), "--rootdir", os.getcwd(), "--junitxml", str(results / JUNIT_FILE)]
     if options.keyword:
         arguments += ["-k", options.keyword]
     if options.exit_first:

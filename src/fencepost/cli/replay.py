@@ -7,14 +7,16 @@ from fencepost.base.verdicts import Verdict
 from fencepost.cli.gate import run_gate
 from fencepost.cli.options import ReplayOptions
 from fencepost.gate.report import messages
-from fencepost.gate.report.verdict_json import FILE_NAME, read_previous_run
+from fencepost.gate.report.directory import VERDICT_FILE
+from fencepost.gate.report.verdict_json import read_previous_run
 
 
 def run(options: ReplayOptions) -> int:
     previous = read_previous_run(options.previous_results)
     if previous is None:
         raise ConfigError(
-            f"{FILE_NAME} in {options.previous_results} is missing, unreadable or malformed; run `fencepost gate` first"
+            f"{VERDICT_FILE} in {options.previous_results} is missing, unreadable or malformed;"
+            " run `fencepost gate` first"
         )
     if not previous.failed:
         if previous.verdict is not Verdict.VALID:

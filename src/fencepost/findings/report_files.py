@@ -8,7 +8,7 @@ from pathlib import Path
 from fencepost.base.errors import ConfigError
 from fencepost.findings.paths import relative_path
 
-_HEAD_OF_PAGE = re.compile(
+HEAD_OF_PAGE = re.compile(
     r"<!doctype html>\s*<html lang=\"en\">\s*(<head>\s*)?(<meta [^>]*>\s*)+"
     r"<title>Fencepost: (?P<verdict>passed|failed|valid|invalid|unknown)</title>"
 )
@@ -28,7 +28,7 @@ def uploadable_name(name: str) -> str:
     return _NOT_UPLOADABLE.sub("_", name)
 
 
-def require_replaceable(path: Path, is_report: Callable[[str], bool], option: str) -> None:
+def require_replaceable(path: Path, is_report: Callable[[str], object], option: str) -> None:
     """Raise ``ConfigError`` unless a path is free or has an earlier report. ``option`` chooses the directory.
 
     A report is known by its content, since it need not have a mark. A full disk leaves an empty file.
@@ -48,9 +48,9 @@ def file_holds(path: Path, is_expected: Callable[[str], object]) -> bool:
 
 def is_page(text: str) -> bool:
     """Return whether any release has rendered this text as a report in HTML."""
-    return bool(_HEAD_OF_PAGE.match(text))
+    return bool(HEAD_OF_PAGE.match(text))
 
 
-def is_green_page(text: str) -> bool:
-    head = _HEAD_OF_PAGE.match(text)
-    return head is not None and head["verdict"] in ("passed", "valid")
+def is_green(path: Path, head: re.Pattern[str]) -> bool:
+    """Return whether a file begins like a report, and says that its run has passed."""
+    return file_holds(path, lambda text: (found := head.match(text)) and found["verdict"] in ("passed", "valid"))

@@ -4,16 +4,12 @@ from pathlib import Path
 
 from fencepost.findings.differences import compare
 from fencepost.findings.headlines import Headline
-from fencepost.findings.report_files import is_page
 from fencepost.findings.templates import load_template
+from fencepost.gate.report.directory import PAGE_FILE
 from fencepost.gate.report.grouping import count_groups
 from fencepost.gate.report.presentation import finding_remarks, group_notes, level_of, reproduction_caveat
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import caveats
-
-FILE_NAME = "report.html"
-
-is_report = is_page
 
 
 def headlines_of(run: Run) -> list[Headline]:
@@ -35,4 +31,4 @@ _TEMPLATE_FUNCTIONS = (caveats, compare, count_groups, finding_remarks, group_no
 def render(run: Run) -> str:
     """Return the page, which needs no other file."""
     summaries = {outcome.check.technique: outcome.technique_summary for outcome in run.outcomes}
-    return load_template(Path(__file__).with_name(FILE_NAME), _TEMPLATE_FUNCTIONS).render(run=run, summaries=summaries)
+    return load_template(Path(__file__).with_name(PAGE_FILE), _TEMPLATE_FUNCTIONS).render(run=run, summaries=summaries)

@@ -1,26 +1,10 @@
 """Renders ``summary.md``, which a CI job can show on its page."""
 
-import re
-
 from fencepost.base.text import markdown_code, markdown_text
-from fencepost.base.verdicts import Verdict
 from fencepost.findings import styles
 from fencepost.gate.report.presentation import group_lines
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import verdict_with_caveats
-
-FILE_NAME = "summary.md"
-
-_HEAD_OF_EVERY_RELEASE = re.compile(r"## Fencepost: (valid|invalid|unknown)\b")
-
-
-def is_report(text: str) -> bool:
-    return bool(_HEAD_OF_EVERY_RELEASE.match(text))
-
-
-def is_green(text: str) -> bool:
-    head = _HEAD_OF_EVERY_RELEASE.match(text)
-    return head is not None and head[1] == Verdict.VALID.value
 
 
 def render(run: Run) -> str:

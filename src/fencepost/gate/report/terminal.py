@@ -11,8 +11,8 @@ from fencepost.findings.accepted import FILE_NAME
 from fencepost.findings.display import Display
 from fencepost.findings.layout import error_lines
 from fencepost.findings.paths import relative_path
-from fencepost.gate.report import page
 from fencepost.gate.report.annotations import annotations
+from fencepost.gate.report.directory import PAGE_FILE
 from fencepost.gate.report.files import write_results
 from fencepost.gate.report.grouping import count_groups
 from fencepost.gate.report.guarantees import GuaranteeSummary, Standing
@@ -127,7 +127,7 @@ def _guarantee_lines(queue: GuaranteeSummary, width: int | None) -> list[Text]:
 def _closing_lines(run: Run) -> list[Text]:
     lines = [Text(f"found:   {count_groups(run.groups)}")] if run.groups else []
     lines.append(Text(f"seed:    {run.seed}"))
-    lines.append(Text(f"report:  {relative_path(run.directory / page.FILE_NAME)}"))
+    lines.append(Text(f"report:  {relative_path(run.directory / PAGE_FILE)}"))
     verdict = Text.assemble("verdict: ", (run.verdict.value, _VERDICT_STYLES[run.verdict]))
     if limits := caveats(run.verdict, run.rows):
         verdict.append(f" ({limits})")

@@ -6,7 +6,13 @@ from pathlib import Path
 from fencepost.base.errors import ConfigError
 from fencepost.findings.accepted import update_accepted
 from fencepost.findings.paths import relative_path
-from fencepost.findings.report_files import create_results_directory, file_holds, is_green_page, require_replaceable
+from fencepost.findings.report_files import (
+    HEAD_OF_PAGE,
+    create_results_directory,
+    file_holds,
+    is_green,
+    require_replaceable,
+)
 from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.web.reporting import fixes, json_report, page, regression_files
 from fencepost.web.reporting.acceptance import read_entries
@@ -15,9 +21,10 @@ from fencepost.web.reporting.report import Report
 
 def withdraw_green_reports(directory: Path) -> None:
     """Begin each run with this. If the run then fails or is killed, no report says that an earlier one has passed."""
-    for name, is_green in ((json_report.FILE_NAME, json_report.is_green), (page.FILE_NAME, is_green_page)):
-        if file_holds(directory / name, is_green):
-            (directory / name).unlink(missing_ok=True)  # another shard may begin at the same time
+    if file_holds(path := directory / json_report.FILE_NAME, json_report.is_green):
+        path.unlink(missing_ok=True)  # another shard may begin at the same time
+    if is_green(path := directory / page.FILE_NAME, HEAD_OF_PAGE):
+        path.unlink(missing_ok=True)
 
 
 def write_results(report: Report) -> Report:
