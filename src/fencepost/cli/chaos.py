@@ -25,7 +25,7 @@ from fencepost.cli.options import ChaosOptions
 from fencepost.findings.display import Display
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.directory import claim_results_directory, withdraw_green_reports
+from fencepost.gate.report.directory import claim_results_directory
 from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.progress import chaos_progress
@@ -43,7 +43,6 @@ POLL_INTERVAL_S = 1  # how often the progress is updated while no batch finishes
 
 
 def run(options: ChaosOptions) -> int:
-    withdraw_green_reports(Path(options.results))
     log = NoticeLog(options.results)
     plan = _plan(options, log)
     if options.cluster and options.database:

@@ -15,7 +15,7 @@ from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.directory import JUNIT_FILE, claim_results_directory, withdraw_green_reports
+from fencepost.gate.report.directory import JUNIT_FILE, claim_results_directory
 from fencepost.gate.report.outcomes import path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.gate.results import random_seed
@@ -30,11 +30,10 @@ def run(options: GateOptions) -> int:
 
 def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
     """Run the selected checks, starting with those that failed in the previous run, and return the exit status."""
-    results = Path(os.path.abspath(options.results))
-    withdraw_green_reports(results)
     exercises = _exercises(options)
     selections = _selections(options, exercises)
     _validate_files(selections)
+    results = Path(os.path.abspath(options.results))
     run_settings = _run_settings(options, results)
     moves_junit = any(argument.startswith(("--junitxml", "--junit-xml")) for argument in options.pytest_arguments)
     claim_results_directory(results, with_junit=not moves_junit)

@@ -11,6 +11,7 @@ import io
 import os
 import signal
 import sys
+from pathlib import Path
 from typing import NoReturn
 
 from fencepost.base.collector import without_collections
@@ -21,6 +22,7 @@ from fencepost.base.text import indented, one_line, printable_lines
 from fencepost.base.verdicts import Verdict
 from fencepost.cli.config import ProjectConfig
 from fencepost.cli.parser import Command, parse_command_line
+from fencepost.gate.report.directory import withdraw_green_reports
 from fencepost.gate.report.log import NoticeLog
 
 SIGNAL_EXIT_BASE = 128  # a shell reports death by signal N as the status 128 + N
@@ -67,6 +69,8 @@ def _run_and_report_errors(command: Command, arguments: argparse.Namespace, conf
 
 def _run(command: Command, arguments: argparse.Namespace, config: ProjectConfig) -> int:
     require_supported_platform()
+    if command.replaces_reports:  # before the slow import, during which the run may be canceled
+        withdraw_green_reports(Path(arguments.results))
     options = command.make_options(arguments, config)
     with without_collections():
         module = importlib.import_module(command.module)

@@ -1,13 +1,14 @@
 """``fencepost replay``: runs the checks that failed last time again, with the same random choices."""
 
 from dataclasses import replace
+from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.verdicts import Verdict
 from fencepost.cli.gate import run_gate
 from fencepost.cli.options import ReplayOptions
 from fencepost.gate.report import messages
-from fencepost.gate.report.directory import VERDICT_FILE
+from fencepost.gate.report.directory import VERDICT_FILE, withdraw_green_reports
 from fencepost.gate.report.verdict_json import read_previous_run
 
 
@@ -26,6 +27,7 @@ def run(options: ReplayOptions) -> int:
             )
         print(messages.NOTHING_TO_REPLAY)
         return Verdict.VALID.exit_status
+    withdraw_green_reports(Path(options.gate.results))
     gate_options = replace(
         options.gate,
         selections=previous.failed,
