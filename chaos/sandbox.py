@@ -1,8 +1,8 @@
 """Keeps the code under test from real files and servers, with the sandbox of `fencepost gate`.
 
 ``docs/safety.md`` has the rule. A command enters the sandbox once, before it imports that code, and its forks inherit
-it. The kernel's layer cannot be left again. So what the harness itself must do beyond the run, such as to save a
-regression test, it has done by a thread that is older, and so is not confined: see ``outside``.
+it. The kernel's layer cannot be left again. But it spares the threads that exist already, so the harness keeps one
+for its own work beyond the run, such as saving a regression test; see ``outside``.
 """
 
 import os

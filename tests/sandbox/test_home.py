@@ -120,6 +120,14 @@ def test_a_library_that_a_call_imports_may_create_its_settings(at_home, tmp_path
 
 
 @pytest.mark.usefixtures("untouched")
+def test_a_link_is_followed_after_it_has_been_moved_out_of_the_home(at_home, own):
+    with at_home() as home:
+        (home / ".cache/models").rename(own / "old")
+        with pytest.raises(ConfigError, match=r"\.cache/models/notes"):
+            (own / "old/notes").write_text("")
+
+
+@pytest.mark.usefixtures("untouched")
 def test_a_file_that_is_too_large_to_copy_is_refused(at_home, monkeypatch):
     monkeypatch.setattr(run_home, "MAX_COPIED_BYTES", 1)
     with at_home() as home, pytest.raises(ConfigError, match=r"\.toolrc"):

@@ -23,7 +23,7 @@ from fencepost.drivers.files.data_files import SCRATCH_PREFIX, UNLOCKED_PREFIX
 from fencepost.drivers.postgres import intercept_connects
 from fencepost.drivers.redis_databases import intercept_selects
 from fencepost.sandbox import kernel
-from fencepost.sandbox.audit import Handlers, Sandbox, full_path, real_path
+from fencepost.sandbox.audit import Handlers, Sandbox, real_path
 from fencepost.sandbox.c_code import watching_c_code
 from fencepost.sandbox.confinement import DEVICES, STANDARD_STREAMS, Confinement
 from fencepost.sandbox.databases import is_read_only, reading_other_databases
@@ -131,10 +131,16 @@ class RunSandbox(Sandbox):
             super().on_write(path)
 
     def on_change(self, event: str, *arguments: Any) -> None:
-        if event == "os.symlink" and not full_path(arguments[1]).startswith(self._home):
+        if self._brings_links(event, arguments):
             self._own_prefixes = ()  # from now on, a path in the run's directories may lead out of them
         if event != "os.truncate" or not isinstance(arguments[0], int):  # that file was checked as it was opened
             super().on_change(event, *arguments)
+
+    def _brings_links(self, event: str, arguments: tuple[Any, ...]) -> bool:
+        """Return whether a change may put a symbolic link somewhere else than in the run's home."""
+        if event not in ("os.symlink", "os.rename") or os.fsdecode(arguments[1]).startswith(self._home):
+            return False
+        return event == "os.symlink" or os.fsdecode(arguments[0]).startswith(self._home)
 
     # Sockets
 
