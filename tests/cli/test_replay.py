@@ -8,8 +8,8 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.cli import replay
-from fencepost.findings.report_files import require_replaceable
-from fencepost.gate.report.verdict_json import FILE_NAME, is_report, read_previous_run
+from fencepost.gate.report.directory import VERDICT_FILE, claim_results_directory
+from fencepost.gate.report.verdict_json import read_previous_run
 
 pytestmark = pytest.mark.unit
 
@@ -17,7 +17,7 @@ REPORT = {"verdict": "invalid", "seed": 3, "effort": 1, "strict": False, "failed
 
 
 def replay_with(directory, **changes):
-    (directory / FILE_NAME).write_text(json.dumps(REPORT | changes))
+    (directory / VERDICT_FILE).write_text(json.dumps(REPORT | changes))
     return replay.run(SimpleNamespace(previous_results=str(directory)))
 
 
@@ -53,7 +53,7 @@ def test_a_wrong_value_is_refused(tmp_path, key, value):
 
 
 def test_a_report_may_have_a_bom_and_the_line_ends_of_windows(tmp_path):
-    file = tmp_path / FILE_NAME
+    file = tmp_path / VERDICT_FILE
     file.write_text(json.dumps(REPORT, indent=1), encoding="utf-8-sig", newline="\r\n")
     assert read_previous_run(str(tmp_path)).failed == REPORT["failed"]
-    require_replaceable(file, is_report, "--results")
+    claim_results_directory(tmp_path)
