@@ -206,7 +206,9 @@ def test_a_foreign_report_is_not_replaced(way, project, name):
 
 
 @pytest.mark.essential
+@pytest.mark.parametrize("way", [ways.race, ways.gate_on_worker, ways.plugin_on_view])
 def test_the_code_is_no_superuser(way, project):
+    """For a check file with calls, ``storage/postgres/test_roles.py`` shows that in less time."""
     body = f"""
         assert not sql("SELECT rolsuper FROM pg_roles WHERE rolname = session_user").scalar()
         {ATOMIC}
