@@ -172,6 +172,17 @@ def test_a_cache_in_the_home_directory_needs_no_exception(project, real, monkeyp
     assert f"the code writes to {real}/.cache/matplotlib, of which it has a copy" in written(project)["warnings"][0]
 
 
+def test_a_ledger_that_the_import_leaves_open_in_the_home_directory_is_refused(project, real, monkeypatch):
+    monkeypatch.setenv("HOME", str(real))
+    top = "import io, logging; name = os.path.expanduser('~/.ledger'); "
+    write(project, "ledger.write('5')", top=top + "ledger = io.open(name, 'a')")
+    done = check(project)
+    assert done.returncode == 2
+    assert f"mine.py: the sandbox stops code that keeps the file {real}/.ledger open" in done.stdout
+    write(project, "logging.error('added')", top=top + "logging.basicConfig(filename=name)")
+    assert check(project).returncode == 0
+
+
 @needs_kernel
 def test_an_own_server_at_a_fixed_port_is_named(project):
     own = """

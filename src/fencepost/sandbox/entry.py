@@ -21,10 +21,10 @@ from fencepost.base.notices import refuse
 from fencepost.base.patching.attributes import hold_until_exit
 from fencepost.sandbox.audit import opening_by_full_path
 from fencepost.sandbox.confinement import Confinement
-from fencepost.sandbox.home import copying_on_write, create_home
+from fencepost.sandbox.home import copying_on_write, create_home, open_data_files
 from fencepost.sandbox.listeners import TABLE_BYTES, Listeners
 from fencepost.sandbox.outbox import saving_bytecode
-from fencepost.sandbox.permit import VARIABLE, Breach, Permit
+from fencepost.sandbox.permit import VARIABLE, Breach, Permit, inherited_permit
 from fencepost.sandbox.policy import Resource
 from fencepost.sandbox.runs import RunSandbox
 
@@ -109,6 +109,13 @@ def _found(permit: Permit, shared: Path, confinement: Confinement) -> None:
     (shared / "sitecustomize.py").write_text(startup, encoding="utf-8")
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(shared), os.environ.get("PYTHONPATH")]))
     tempfile.tempdir = permit.directory
+
+
+def refuse_open_files_in_home(line: str) -> None:
+    """Call this after the import of a check file. ``line`` names that file."""
+    if permit := inherited_permit():
+        for file in open_data_files(permit):
+            refuse_breach(permit, Breach(f"keeps the file {file} open for writing", Resource.PATH, [file], line=line))
 
 
 def refuse_breach(permit: Permit, breach: Breach) -> NoReturn:

@@ -9,7 +9,8 @@ entry, each link on the way is replaced by a shallow copy:
                                      home/.fonts/list
 
 The copy is neither reset nor checked. So a call may change only the cache directory, which by definition holds nothing
-that matters. The rest is open only to imports, during which many libraries create their settings.
+that matters. The rest is open only to imports, during which many libraries create their settings. A file that an import
+leaves open would let a call write after all, so that is refused.
 
 Any other write through a link ends at a real file, so the sandbox refuses it as usual. That includes the user's
 documents, and whatever C code writes first. A path that the user has allowed stays a link, and so really changes.
@@ -29,6 +30,7 @@ from typing import Any
 
 from fencepost.base.call_sites import frames_from
 from fencepost.base.callers import calling_line
+from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor
 from fencepost.base.notices import Topic, post
 from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.builtins import audit_hook, audited_frame
@@ -37,6 +39,7 @@ from fencepost.drivers.files.events import FILE_EVENTS, file_events
 from fencepost.drivers.files.patch import ignoring_files
 from fencepost.sandbox.audit import SQLITE_SUFFIXES, WRITING_FLAGS, Sandbox, database_path, real_path
 from fencepost.sandbox.c_code import is_listing
+from fencepost.sandbox.descriptors import describe
 from fencepost.sandbox.diversion import divert
 from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Resource
@@ -86,6 +89,16 @@ def may_change_home(permit: Permit, path: str) -> bool:
     """Return whether the code may now change this path of the run's home. Only a command checks what it stores."""
     is_cache = path.removeprefix(home_of(permit)).partition("/")[0] in _CACHES
     return is_cache or not permit.has_options or _is_importing()
+
+
+def open_data_files(permit: Permit) -> Iterator[str]:
+    """Yield the files in the run's home that are open for writing, but that a call would not be allowed to open."""
+    for descriptor in open_descriptors():
+        path = path_of_descriptor(descriptor)
+        if path.startswith(home_of(permit)) and not may_change_home(permit, path):
+            file = describe(descriptor, os.fstat(descriptor))
+            if file and not file.is_log and not file.is_deleted:
+                yield permit.original_of(path)
 
 
 def _is_importing() -> bool:

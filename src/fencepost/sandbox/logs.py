@@ -60,7 +60,8 @@ def _silencing_handlers(sandbox: Sandbox, logging: Any) -> Iterator[None]:
     silenced: dict[Any, tuple[str, Any]] = {}
 
     def silence(handler: Any) -> None:
-        if not sandbox.may_change(real_path(handler.baseFilename)):
+        path = real_path(handler.baseFilename)
+        if not sandbox.may_change(sandbox.permit.original_of(path)):  # a log in the run's home is of no use, either
             silenced[handler] = handler.baseFilename, getattr(handler, "stream", None)
             handler.baseFilename = os.devnull  # a rotating handler leaves a device alone
             handler.stream = None  # it opens the file again when it needs to
