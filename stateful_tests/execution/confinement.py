@@ -11,6 +11,7 @@ from hypothesis.configuration import storage_directory
 from chaos.sandbox import exceptions_in, new_warnings, sandboxed
 from chaos.terminal import EXIT_BAD_INPUT, escaped
 from fencepost.base.notices import first_refusal
+from fencepost.base.patching.attributes import patched
 from fencepost.base.text import redact
 from fencepost.storage.sandbox_host import SandboxHost
 
@@ -36,7 +37,10 @@ class SandboxHooks:
         with suppress(OSError):  # Hypothesis can do without its cache
             storage_directory().create_if_missing()
             directories.append(storage_directory().path)
-        with sandboxed(exceptions_in(config.option), directories, with_kernel=_has_no_other_work(session)) as host:
+        with (
+            sandboxed(exceptions_in(config.option), directories, with_kernel=_has_no_other_work(session)) as host,
+            patched(sys, "dont_write_bytecode", value=True),  # pytest would save what it rewrites, and be refused
+        ):
             self._host = host
             yield
             self._host = None

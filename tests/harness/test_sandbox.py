@@ -114,6 +114,14 @@ def test_the_gate_passes_an_exception_on_to_its_tests_and_to_the_command_that_re
     assert (red.returncode, paste(red.stdout, "reproduce").returncode) == (1, 1)
 
 
+def test_pytest_may_rewrite_a_module_that_is_imported_late(monkeypatch):
+    """It also rewrites the modules of Hypothesis, which imports some only during a search."""
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+    Path("test_late.py").touch()
+    after_enqueue("import test_late")
+    assert python("pytest", "-k", "test_sequences").returncode == 0
+
+
 @each_way
 def test_a_secret_variable_is_in_no_output(way, monkeypatch):
     monkeypatch.setenv("BOT_TOKEN", TOKEN)
