@@ -1,16 +1,16 @@
 """An access is added to the trace of the call that made it, or to none if that is not certain."""
 
+import asyncio
 import threading
+from contextlib import closing
 from contextvars import Context
 
-import pytest
-
+from fencepost.base.call_sites import current_frames
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import MAX_EVENTS, CallTrace, InjectedFault, Milestone, Statement
+from fencepost.storage.interception import tracing
 from fencepost.storage.interception.tracing import Recording, paused, record, record_fault
-
-pytestmark = pytest.mark.unit
 
 SELECT = Statement("SELECT 1", DataLayer.SQLITE)
 
@@ -75,3 +75,30 @@ def test_a_long_trace_is_truncated_but_keeps_its_milestones():
         Statement(f"SELECT {MAX_EVENTS - 1}", DataLayer.SQLITE),
         Milestone.STUCK,
     ]
+
+
+def test_a_call_keeps_its_stack_if_it_begins_to_await_a_thread_while_that_looks_at_it(monkeypatch):
+    has_looked, is_suspended = threading.Event(), threading.Event()
+
+    def frames_just_before_the_await():
+        frames = current_frames()
+        has_looked.set()
+        is_suspended.wait()
+        return frames
+
+    async def helper():
+        thread.start()
+        has_looked.wait()
+        await asyncio.sleep(0)
+
+    async def call():
+        await helper()
+
+    monkeypatch.setattr(tracing, "current_frames", frames_just_before_the_await)
+    thread = threading.Thread(target=Context().run, args=(record, SELECT))
+    with Recording(CallTrace()) as recording, closing(call()) as recording.coroutine:
+        recording.coroutine.send(None)
+        is_suspended.set()
+        thread.join()
+    (event,) = recording.trace.events
+    assert [site.function.rpartition(".")[2] for site in event.stack] == ["helper", "call"]

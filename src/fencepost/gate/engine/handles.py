@@ -6,7 +6,6 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import cache
-from types import CoroutineType
 from typing import Protocol
 
 from fencepost.findings.traces import Milestone
@@ -16,7 +15,7 @@ from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
 from fencepost.model.base import RESTART, Call
-from fencepost.storage.interception.tracing import current_recording, record, record_error
+from fencepost.storage.interception.tracing import record, record_error
 
 # How a report names these calls if they hang.
 OPEN_LABEL = "open()"
@@ -116,10 +115,7 @@ class LocalHandles:
                 with self._running(_cached_text(call)):
                     return getattr(target.module, call.function)(handle, *call.arguments)
             with self._running(str(call)), self._skipping_sleeps(is_operation=True):
-                returned = start_call(target, call, handle, tickets)
-                if isinstance(returned, CoroutineType) and (recording := current_recording()):
-                    recording.coroutine = returned
-                returned = self._loops.resolve(returned)
+                returned = self._loops.resolve(start_call(target, call, handle, tickets))
         except KeyboardInterrupt, SystemExit:
             raise  # these are no results of the call: they are injected by Fencepost, or they end the process
         except BaseException as error:  # noqa: BLE001 - this includes CancelledError and the like

@@ -9,6 +9,7 @@ from typing import Any
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.violations.timeline import Leak
 from fencepost.storage.interception.threads import ENGINE_THREAD_PREFIX
+from fencepost.storage.interception.tracing import current_recording
 from fencepost.storage.time.clock import VirtualClock
 
 LEAK_POLLS = 50  # half a second in all, for a library to finish what its ``close`` started
@@ -54,7 +55,15 @@ class EventLoops:
         loop = self._runners.setdefault(threading.get_ident(), asyncio.Runner()).get_loop()
         task = asyncio.ensure_future(value, loop=loop)
         self._clock.skip_async_sleeps(loop, task)
-        return loop.run_until_complete(task)
+        recording = current_recording()
+        if recording is None:
+            return loop.run_until_complete(task)
+        # While it awaits a thread, only the coroutine tells where the call is.
+        outer, recording.coroutine = recording.coroutine, value
+        try:
+            return loop.run_until_complete(task)
+        finally:
+            recording.coroutine = outer
 
     def close_for_this_thread(self) -> None:
         """Close the loop of the calling thread, if it has one."""

@@ -91,10 +91,12 @@ class Recording:
 
     def position(self) -> CallStack:
         """Return where the call is, while some other code runs: a driver's thread, or a signal handler."""
+        frame = current_frames().get(self.thread)
+        running = call_stack(frame) if frame else ()
+        # Ask only now: a coroutine that suspends while its frames are being read takes them off the thread's stack.
         if getattr(self.coroutine, "cr_await", None) is not None:
             return awaiting_stack(self.coroutine)
-        frame = current_frames().get(self.thread)
-        return self._position_in_worker() + (call_stack(frame) if frame else ())
+        return self._position_in_worker() + running
 
     def _position_in_worker(self) -> CallStack:
         """Return where a worker thread of AnyIO is, if it works for this call. FastAPI runs endpoints there."""
