@@ -19,7 +19,7 @@ class CallLog:
     aborted: list[TimelineStep] = field(default_factory=list)
     """The last pending steps, if an exception such as ``SystemExit`` has ended them."""
     is_reproducible: bool = True
-    """Whether repeating the steps reproduces the state. It does not if the state was written directly."""
+    """Whether repeating the steps reproduces the state. It does not during a race, or after a direct write."""
 
     def note_state_written_directly(self) -> None:
         """Record that the steps no longer lead to the state, so that they are not offered as a reproducer."""

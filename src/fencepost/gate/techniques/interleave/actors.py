@@ -74,7 +74,7 @@ class Actors(Backend):
             if caller in self._opened_before:
                 clients.open(client)
             hosts.append(ThreadHost(partial(caller.make_calls, client), partial(submit, client, caller)))
-        with self._restoring_activity():
+        with self._racing():
             try:
                 return Scheduler(self._backends).run(hosts, choose)
             finally:
@@ -84,16 +84,14 @@ class Actors(Backend):
         """Like ``run_in_threads``, with a new process and a new handle for each actor. All handles must be closed."""
         session = self._session
         self._shared_clock = SharedClock(session.clock)
-        session.call_log.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
         hosts = [
             ProcessHost(
                 caller.make_calls_in_fork, on_entry=partial(self._open_in_fork, caller), on_exit=session.clients.close
             )
             for caller in self._callers
         ]
-        with self._restoring_activity():
+        with self._racing():
             execution = Scheduler(self._backends).run(hosts, choose)
-        session.call_log.is_reproducible = True
         for outcome in execution.outcomes.values():
             if isinstance(outcome.value, ActorLog):
                 session.call_log.tickets.update(outcome.value.tickets)
@@ -117,12 +115,16 @@ class Actors(Backend):
             self._shared_clock.publish()  # the actor may have to wait for a lock before its next pause
 
     @contextlib.contextmanager
-    def _restoring_activity(self) -> Iterator[None]:
+    def _racing(self) -> Iterator[None]:
+        call_log = self._session.call_log
         outer = self._session.activity.current()
+        # The log has calls, but not their turns. If one hangs, repeating them in sequence may well succeed.
+        was_reproducible, call_log.is_reproducible = call_log.is_reproducible, False
         try:
             yield
         finally:
             self._session.activity.show(outer)
+        call_log.is_reproducible = was_reproducible
 
 
 class Caller:
