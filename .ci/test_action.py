@@ -115,3 +115,10 @@ def test_an_unbalanced_quote_is_an_error_that_names_the_input(name, tmp_path):
 def test_no_script_contains_an_expression():
     """The runner would paste its value into the script, and the shell would evaluate that."""
     assert [step for step in ACTION["runs"]["steps"] if "${{" in step.get("run", "")] == []
+
+
+def test_the_workflow_is_yaml_and_runs_the_commands_of_the_readme():
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())
+    commands = re.findall(r"^python3 -m venv .venv && .*", (ROOT / "README.md").read_text(), re.MULTILINE)
+    assert len(commands) == 2
+    assert set(commands) <= {step.get("run") for step in workflow["jobs"]["test"]["steps"]}

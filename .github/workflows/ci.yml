@@ -36,11 +36,12 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
-                path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
+          name: results-${{ github.job }}
+          path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
           if-no-files-found: ignore
           include-hidden-files: true
 
-  # The tests that the README's command leaves out, and a sample of the mutation tests.
+  # All tests that the README's command leaves out.
   slow:
     runs-on: ubuntu-latest
     timeout-minutes: 180
@@ -68,7 +69,8 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
-                path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
+          name: results-${{ github.job }}
+          path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
           if-no-files-found: ignore
           include-hidden-files: true
 
