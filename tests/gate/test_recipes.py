@@ -32,7 +32,6 @@ def source_of(name):
     return (RECIPES / f"check_{name}.py").read_text()
 
 
-@pytest.mark.unit
 def test_the_manual_shows_each_recipe_as_it_is_tested():
     recipes = (ROOT / "docs" / "recipes.md").read_text().partition("## Recipes")[2]
     functions = [

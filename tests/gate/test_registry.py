@@ -3,12 +3,8 @@
 import pkgutil
 from types import SimpleNamespace
 
-import pytest
-
 from fencepost.gate import techniques
 from fencepost.gate.registry import techniques_for
-
-pytestmark = pytest.mark.unit
 
 
 def test_a_listing_of_the_directory_is_the_list_of_techniques():

@@ -11,11 +11,10 @@ from fencepost.base.errors import ConfigError
 from fencepost.gate.results import Check, Reproduction, Status
 from fencepost.gate.runner import Runner
 from tests.check_files import COUNTERS, run_check, write_check_file
-from tests.gate.queues import featured
-from tests.gate.queues.leased import check_file
-from tests.gate.queues.support import QUICK
+from tests.corpus.libraries import featured
+from tests.gate.queues.support import CANCEL, QUICK, check_file
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 IMPORT = "from fencepost import guarantee\n"
 RACY = f"{IMPORT}{COUNTERS}def add(con, key='a'): _add(con, key)\n"
@@ -95,7 +94,6 @@ def test_a_guarantee_that_raises_is_an_error_with_its_calls(tmp_path):
     assert result.reproducer[-1].startswith("total()  # at 0.0 s, returns ")
 
 
-@pytest.mark.slow
 def test_the_table_has_a_row_for_each_guarantee(tmp_path):
     never = "@guarantee(total)\ndef never(past, call): pass\n"
     path = write_check_file(tmp_path, f"{ATOMIC}{EXACT}{WRONG}{never}UNCHECKED = ['stays_small']")
@@ -106,7 +104,6 @@ def test_the_table_has_a_row_for_each_guarantee(tmp_path):
     assert (status, "never was not tried, since no call has made it return True" in output) == (2, True)
 
 
-@pytest.mark.slow
 def test_an_accepted_breach_hides_no_race(tmp_path):
     path = write_check_file(tmp_path, ATOMIC + WRONG)
     assert gate(path, "-k", "guarantees or interleave")[0] == 1
@@ -116,7 +113,6 @@ def test_an_accepted_breach_hides_no_race(tmp_path):
     assert gate(path, "-k", "guarantees or interleave")[0] == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "start"), [(WEAK, "two concurrent calls"), (EXACT, 'counts: "Each add counts" does not hold if')]
 )
@@ -126,7 +122,6 @@ def test_a_lost_update_is_an_error_whatever_the_guarantee_says(source, start, tm
     assert result.message.startswith(start)
 
 
-@pytest.mark.slow
 def test_a_lock_in_the_handle_is_judged_across_processes(tmp_path):
     path = write_check_file(tmp_path, IMPORT + HELD_IN_THE_HANDLE)
     result = run_check(path, Check("guarantees", "not_reentrant"))
@@ -135,14 +130,13 @@ def test_a_lock_in_the_handle_is_judged_across_processes(tmp_path):
 
 # Beside QueueGuarantees
 
-AFTER_CANCEL = f"""{IMPORT}{featured.CANCEL}
+AFTER_CANCEL = f"""{IMPORT}{CANCEL}
 @guarantee(claim)
 def idle_after_cancel(past, call):
     return not (call.result and past.of(cancel))
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("options", "broken"), [("", ["idle_after_cancel"]), ("waive='idle_after_cancel'", [])])
 def test_a_role_that_only_a_guarantee_names_is_called(options, broken, tmp_path):
     with Runner(check_file(tmp_path, featured.Featured, options, AFTER_CANCEL), QUICK) as runner:

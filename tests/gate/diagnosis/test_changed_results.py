@@ -49,7 +49,7 @@ def get(con):
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("get", [LIST_THAT_IS_CLEARED, LAZY_RECORD], ids=["mutable", "lazy"])
 def test_a_result_is_shown_as_it_was_at_the_time_of_the_violation(get, tmp_path):
     result = run_check(write_check_file(tmp_path, FLAG + get), Check("replay", "1-of-12"))

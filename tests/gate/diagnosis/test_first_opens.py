@@ -15,8 +15,6 @@ from fencepost.gate.violations.violation import FirstOpens, Violation
 from fencepost.model.base import Call, Model, Raised
 from fencepost.model.history import Operation, overlapping
 
-pytestmark = pytest.mark.unit
-
 STAT = FileOperation(FileAction.STAT, "data")
 READ = FileOperation(FileAction.READ, "data")
 REPLACE = FileOperation(FileAction.RENAME, "new", "data")

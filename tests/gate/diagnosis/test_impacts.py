@@ -8,8 +8,6 @@ from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary, Impact, impact_of
 
-pytestmark = pytest.mark.unit
-
 
 def statement(sql):
     return Statement(sql, DataLayer.SQLITE)

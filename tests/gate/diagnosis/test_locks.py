@@ -1,7 +1,5 @@
 """The rules for a lock cope with any history."""
 
-import pytest
-
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.diagnosis.evidence import TrialEvidence
 from fencepost.gate.diagnosis.locks import explain_holders
@@ -9,8 +7,6 @@ from fencepost.gate.violations.problems import WrongResult
 from fencepost.gate.violations.violation import LockHolders, Violation
 from fencepost.model.base import Call
 from fencepost.model.history import Operation
-
-pytestmark = pytest.mark.unit
 
 
 def test_an_incorrect_result_of_the_very_first_call_is_explained():

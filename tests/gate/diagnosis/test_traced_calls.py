@@ -8,8 +8,6 @@ from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.model.base import Call
 from fencepost.model.history import Operation
 
-pytestmark = pytest.mark.unit
-
 
 def traced(*statements):
     events = [Event(Statement(sql, DataLayer.SQLITE), (), time_ns) for time_ns, sql in enumerate(statements)]

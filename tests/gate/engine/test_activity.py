@@ -46,7 +46,7 @@ def test_a_long_call_is_truncated_even_within_a_character():
         assert monitor.current().call == "é" * 127 + "\N{REPLACEMENT CHARACTER}"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_calls_of_a_fork_can_be_read_at_any_moment():
     monitor = ActivityMonitor()
 
@@ -100,7 +100,7 @@ def test_a_rival_that_hangs_is_found(tmp_path):
     assert result.message == "add() does not return within 2 s if another call runs concurrently"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_call_that_hangs_in_a_crowd_is_found_although_the_others_return(tmp_path):
     result = check_counter(tmp_path, HANGS_IN_THE_THIRD_FORK, technique="crowd")
     assert result.message == "add() does not return within 2 s"

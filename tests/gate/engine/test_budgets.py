@@ -13,13 +13,12 @@ from fencepost.gate.techniques.kill import KILLS
 from fencepost.gate.techniques.replay import TransitionChooser
 from fencepost.model.explore import StateSpace
 from tests.gate.engine.counter import counter_source
-from tests.gate.techniques.inboxes import INBOX
-from tests.gate.techniques.support import assert_passed, check_source
+from tests.gate.techniques.support import INBOX, assert_passed, check_source
 
 NO_BUDGET = "\nimport fencepost.gate.engine.context\nfencepost.gate.engine.context.TRIALS_PER_CHECK = 0\n"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_outcome_is_tried_even_without_a_budget(tmp_path):
     result = check_source(tmp_path, INBOX + NO_BUDGET, Check("blocked", "take"))
     assert_passed(result)

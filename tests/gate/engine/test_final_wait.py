@@ -70,7 +70,7 @@ def test_a_kill_that_leaves_a_key_without_an_expiry_is_found(text, tmp_path):
     assert any("time.sleep(61)" in line for line in result.reproducer)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_expiry", "second_expiry"),
     [(":now + 30", "NULL"), (":now + 300", ":now + 60")],

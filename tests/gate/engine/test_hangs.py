@@ -27,7 +27,7 @@ def test_a_slow_check_covers_as_much_as_a_fast_one(tmp_path):
     assert (slow.stats, slow.explored) == (fast.stats, fast.explored)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_check_that_hangs_outside_of_any_call_is_an_error(tmp_path):
     result = check_source(tmp_path, counter_source() + MODEL_THAT_HANGS, Check("kill", "add", limit_s=LIMIT_S))
     assert (result.status, result.message) == (Status.ERROR, "the check timed out after 2 s without progress")

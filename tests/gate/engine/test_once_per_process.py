@@ -54,7 +54,7 @@ def test_a_module_may_remember_that_its_tables_exist(tmp_path, memory):
     assert_passed(check_source(tmp_path, TAGS + memory, KILL))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_data_in_a_module_is_not_reset(tmp_path):
     with pytest.raises(ConfigError, match=r"global variable|module"):
         check_source(tmp_path, TAGS + STALE_CACHE, KILL)

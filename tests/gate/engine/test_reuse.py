@@ -5,7 +5,7 @@ import pytest
 from fencepost.gate.runner import Status
 from tests.gate.engine.counter import STORAGES, check_counter, read_log
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 TRIAL_COUNT = 32  # without reuse, each of them would open three handles
 
@@ -23,14 +23,12 @@ if _is_in_a_fork() and pids.count(os.getpid()) > 4:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("storage", STORAGES)
 def test_most_trials_open_no_handle(storage, tmp_path):
     assert check_counter(tmp_path, storage=storage).status is Status.PASSED
     assert len(read_log(tmp_path)) < TRIAL_COUNT
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("failure", ["return -1", "raise OSError", "threading.Event().wait()"])
 def test_a_handle_that_fails_only_after_many_trials_is_no_finding(failure, tmp_path):
     result = check_counter(tmp_path, f'if q["calls"] > 9: {failure}')

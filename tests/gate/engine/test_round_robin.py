@@ -1,10 +1,6 @@
 """Lists take turns, and none is built before its first item is needed."""
 
-import pytest
-
 from fencepost.gate.engine.round_robin import round_robin
-
-pytestmark = pytest.mark.unit
 
 
 def test_a_group_that_has_ended_is_skipped():

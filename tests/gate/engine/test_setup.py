@@ -11,7 +11,7 @@ from fencepost.gate.runner import Check, Runner, Status
 from tests.check_files import write_check_file
 from tests.gate.techniques.support import assert_passed, check_source, difference, run_reproducer
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 RACE = Check("interleave", "buy", effort=0.1)
 
@@ -84,7 +84,6 @@ def test_it_runs_once_and_no_fault_reaches_it(tmp_path):
     assert runs.read_text() == "run "
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("source", [RACY_ON_POSTGRES, RACY_ON_REDIS], ids=["postgres", "redis"])
 def test_data_on_a_server_is_current_in_checks_and_reproducers(tmp_path, source):
     result = check_source(tmp_path, source, RACE)
@@ -94,7 +93,6 @@ def test_data_on_a_server_is_current_in_checks_and_reproducers(tmp_path, source)
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
-@pytest.mark.slow
 def test_its_effects_are_stubbed_and_not_counted(tmp_path):
     result = check_source(tmp_path, RACY_WITH_EFFECTS, RACE)
     assert result.status is Status.FAILED
@@ -112,7 +110,6 @@ def test_an_exception_is_shown_with_its_traceback(tmp_path):
     assert caught.value.program[:2] == ["Traceback (most recent call last):", f'  File "{path}", line 13, in seed']
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),
     [

@@ -9,8 +9,6 @@ from fencepost.base.notices import Inbox, Topic
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.engine.sizes import check_result, check_ticket
 
-pytestmark = pytest.mark.unit
-
 FUNCTION = SimpleNamespace(name="read", line="mine.py:3")
 
 

@@ -19,7 +19,7 @@ def spin_on_the_first_cpu(pipe):
         pass
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_time_passes_more_slowly_on_a_busy_machine():
     with ExitStack() as stack:
         forks = [stack.enter_context(Fork(spin_on_the_first_cpu)) for _ in range(COMPETITORS)]

@@ -7,8 +7,6 @@ import pytest
 from fencepost.gate.exercises.contract import read_contract
 from fencepost.gate.violations.violation import Clause, Force
 
-pytestmark = pytest.mark.unit
-
 SHOP = """\
 # Shop
 ```python

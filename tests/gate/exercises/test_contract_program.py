@@ -8,8 +8,6 @@ from fencepost.gate.exercises.contract import read_contract
 from fencepost.gate.exercises.contract_program import ContractProgram
 from fencepost.gate.violations.violation import Violation
 
-pytestmark = pytest.mark.unit
-
 HELPERS = """\
 ```python
 import math

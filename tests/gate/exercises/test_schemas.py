@@ -11,8 +11,6 @@ import pytest
 
 from fencepost import client, worker, worker_postgres
 
-pytestmark = pytest.mark.unit
-
 QUEUE = """
 CREATE TABLE jobs (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, qty INTEGER NOT NULL,
   status TEXT NOT NULL CHECK(status IN ('pending','leased','done','dead')),

@@ -123,7 +123,7 @@ def test_a_side_effect_of_a_call_is_found(code, status, message, runner, tmp_pat
     assert surviving_descendants(runner) == []
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_call_that_cleans_up_after_itself_passes(runner, tmp_path):
     result = check_solution(runner, tmp_path, "claim", worker_with_code_in_claim(HARMLESS))
     assert result.status is Status.PASSED, result

@@ -110,6 +110,6 @@ def test_a_partial_write_within_django_is_a_bug_of_the_user(project):
     assert result.finding.framework is None
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_client_does_not_raise_the_exception_of_an_earlier_request(project):
     assert_passed(run_check(project / "check_shop_sqlite.py", Check("syscalls", "stock", seed=1, effort=0.2)))

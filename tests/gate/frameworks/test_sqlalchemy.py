@@ -40,7 +40,7 @@ def test_the_reproducer_of_a_race_runs_under_fastapi(tmp_path):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_connection_that_the_pool_loses_is_a_weakness_of_sqlalchemy(tmp_path):
     result = check_source(tmp_path, WITH_ONE_CONNECTION, Check("interrupt", "short"))
     assert result.status is Status.WARNING

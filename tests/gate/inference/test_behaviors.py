@@ -10,7 +10,7 @@ from fencepost.gate.runner import Check, Status
 from fencepost.gate.runner.loading import loaded_target
 from tests.check_files import run_check, write_check_file
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 OPEN = """
 import pathlib, sqlite3, time
@@ -21,14 +21,6 @@ def open(path):
         con.execute(f"CREATE TABLE IF NOT EXISTS {table} (k PRIMARY KEY, v)")
     return con
 """
-UNRELATED_PAIR = """
-def a_put_{table}(con, k: str, a: int, b: int):
-    con.execute("REPLACE INTO {table} VALUES (?, ?)", (k, 10 * a + b))
-
-def a_get_{table}(con, k: str):
-    return con.execute("SELECT v FROM {table} WHERE k = ?", (k,)).fetchone()
-"""
-UNRELATED = [UNRELATED_PAIR.format(table=table) for table in ("t0", "t1", "t2")]
 SHOP = [
     "def add_user(con, user: str): con.execute('REPLACE INTO users VALUES (?, 1)', (user,))",
     "def add_good(con, good: str): con.execute('REPLACE INTO goods VALUES (?, 1)', (good,))",
@@ -43,15 +35,6 @@ SHOP = [
         con.execute('REPLACE INTO lines VALUES (?, 1)', (user,))""",
     "def orders(con): return con.execute('SELECT * FROM orders LEFT JOIN lines USING (k) ORDER BY k').fetchall()",
 ]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("functions", [UNRELATED + SHOP, SHOP[::-1] + UNRELATED], ids=["last", "first"])
-def test_a_bug_behind_several_preconditions_is_found_among_many_operations(functions, tmp_path):
-    path = write_check_file(tmp_path, OPEN + "\n".join(functions))
-    result = run_check(path, Check("kill", "ship", seed=1, effort=0.1))
-    assert result.status is Status.FAILED
-    assert result.message == "ship() leaves a partial write if its process is killed"
 
 
 def examined(path, examine):
@@ -122,7 +105,6 @@ def code(r): return r.get("code")
     assert "send() changes the key 'sent', but" in warning
 
 
-@pytest.mark.slow
 @pytest.mark.essential
 def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path):
     path = write_check_file(tmp_path, OPEN + "\n".join(SHOP))

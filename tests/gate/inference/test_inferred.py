@@ -4,9 +4,9 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, RunSettings, Status
-from tests.check_files import run_check, run_checks, write_check_file
+from tests.check_files import run_check, write_check_file
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 OPEN = """
 import sqlite3, time
@@ -24,34 +24,6 @@ ATOMIC_TAKE = """
 def take(con):
     return con.execute("DELETE FROM jobs WHERE id = (SELECT min(id) FROM jobs) RETURNING id, text, at").fetchone()
 """
-RACY_TAKE = """
-def take(con):
-    row = con.execute("SELECT id, text FROM jobs WHERE id = (SELECT min(id) FROM jobs)").fetchone()
-    if row:
-        con.execute("DELETE FROM jobs WHERE id = ?", row[:1])
-    return row
-"""
-CLAIM_AND_DONE = """
-def claim(con):
-    return con.execute("SELECT id FROM jobs WHERE at > 0 ORDER BY id LIMIT 1").fetchone()
-
-def done(con, claim):
-    return con.execute("DELETE FROM jobs WHERE id = ?", claim).rowcount == 1
-"""
-SERIAL_IDS = """
-import psycopg
-
-def open(url):
-    con = psycopg.connect(url, autocommit=True)
-    con.execute("CREATE TABLE IF NOT EXISTS jobs (id serial PRIMARY KEY, text text)")
-    return con
-
-def add(con, text: str):
-    con.execute("INSERT INTO jobs (text) VALUES (%s)", (text,))
-
-def all(con):
-    return con.execute("SELECT id, text FROM jobs ORDER BY id").fetchall()
-"""
 QUEUE = OPEN + ADD + ATOMIC_TAKE
 
 
@@ -62,44 +34,12 @@ def quick(technique, part):
 ANSWERS = quick("answers", "all")
 
 
-@pytest.mark.slow
-def test_two_clients_that_take_the_same_job_are_found(tmp_path):
-    result = run_check(write_check_file(tmp_path, OPEN + ADD + RACY_TAKE), quick("interleave", "take"))
-    assert result.status is Status.FAILED
-    assert (
-        result.message
-        == "take() checks the table 'jobs' and then writes, but a concurrent take() changes it in between"
-    )
-
-
-@pytest.mark.slow
-def test_a_correct_queue_passes_although_its_results_hold_timestamps(tmp_path):
-    checks = [quick(technique, "take") for technique in ("blocked", "interleave", "interrupt", "kill", "syscalls")]
-    checks += [quick("crowd", "1"), quick("power_cut", "1")]
-    results = run_checks(write_check_file(tmp_path, QUEUE), *checks)
-    assert [result.message for result in results if result.failed] == []
-    assert all(result.stats for result in results)
-
-
-@pytest.mark.slow
-def test_a_server_may_skip_serial_numbers_after_a_crash(tmp_path):
-    results = run_checks(write_check_file(tmp_path, SERIAL_IDS), quick("server", "add"), quick("kill", "add"))
-    assert [(result.status, result.message) for result in results] == [(Status.PASSED, ""), (Status.PASSED, "")]
-
-
 def test_every_race_starts_before_the_power_loss(tmp_path):
     with Runner(write_check_file(tmp_path, QUEUE)) as runner:
         names = [check.name for check in sorted(runner.checks, key=lambda check: check.priority)]
     assert max(names.index(f"interleave[{name}]") for name in ("add", "take")) < names.index("power_cut[1]")
 
 
-def test_a_parameter_with_the_name_of_an_operation_receives_its_result(tmp_path):
-    table = run_check(write_check_file(tmp_path, OPEN + ADD + CLAIM_AND_DONE), ANSWERS).output
-    assert "  True                 after add('a'), claim(), done(t1)" in table
-    assert any(line.startswith("  False ") and "done(t1), done(t1)" in line for line in table)
-
-
-@pytest.mark.slow
 def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
     path = write_check_file(tmp_path, QUEUE)
     run_check(path, ANSWERS, RunSettings(keep=True))
@@ -111,7 +51,6 @@ def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
     assert "# +   (-1, 'a', some float) after add('a'), take()" in result.reproducer
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operations", "message"),
     [

@@ -58,7 +58,7 @@ def test_each_check_runs_once_with_failures_first_and_otherwise_in_the_order_of_
         assert [name for name in order if name.startswith(file)] == expected
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_bug_in_the_last_file_does_not_wait_for_the_first_file(tmp_path):
     (tmp_path / "a_right.py").write_text(INBOX.read_text())
     (tmp_path / "b_wrong.py").write_text(BROKEN_INBOX_SOURCE)
@@ -69,7 +69,7 @@ def test_a_bug_in_the_last_file_does_not_wait_for_the_first_file(tmp_path):
     assert checks["a_right.py"] == checks["b_wrong.py"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_cheap_checks_run_before_long_ones_and_the_report_keeps_its_order(tmp_path):
     gate(tmp_path, INBOX, "--effort=0.1", "-k", "power_cut or [open] or interrupt[short] or interleave[short]")
     finished = re.findall(r'<testcase [^>]*\bname="(.*?)"', result_file(tmp_path, "junit.xml"))

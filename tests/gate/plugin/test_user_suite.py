@@ -35,7 +35,7 @@ def test_each_check_becomes_a_test(tmp_path):
     assert "import sqlite3" not in process.stdout
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_v_adds_the_reproducer(tmp_path):
     (tmp_path / "inbox.py").write_text(BROKEN_INBOX_SOURCE)
     (tmp_path / "test_mine.py").write_text('import fencepost\ntest_inbox = fencepost.checks("inbox.py", seed=1)\n')
@@ -43,7 +43,7 @@ def test_v_adds_the_reproducer(tmp_path):
     assert "\n    import sqlite3\n" in process.stdout
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_warning_is_shown_without_failing_the_test(tmp_path):
     (tmp_path / "mine.py").write_text(RACY)
     (tmp_path / "mine.answers.txt").write_text("other results\n")
@@ -53,7 +53,7 @@ def test_a_warning_is_shown_without_failing_the_test(tmp_path):
     assert "UserWarning: warning[" in process.stdout
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_gap_fails_one_test(tmp_path):
     (tmp_path / "mine.py").write_text(RACY + "POWERCUT = 'durable'")
     (tmp_path / "test_mine.py").write_text('import fencepost\ntest_mine = fencepost.checks("mine.py", effort=0.1)\n')
@@ -62,7 +62,7 @@ def test_a_gap_fails_one_test(tmp_path):
     assert "1 failed, 1 passed" in process.stdout
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_network_is_blocked_except_for_allowed_hosts(tmp_path):
     with listener() as (allowed, _), listener() as (other, _):
         connect = f"for port in {allowed}, {other}: socket.create_connection(('127.0.0.1', port)).close()"
@@ -71,7 +71,7 @@ def test_the_network_is_blocked_except_for_allowed_hosts(tmp_path):
             fencepost.checks(tmp_path / "mine.py", allow_hosts=[f"127.0.0.1:{allowed}"], block_network=True)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_nothing_is_patched_in_the_calling_process(tmp_path):
     (tmp_path / "caller.py").write_text(ASSERT_NOTHING_IS_PATCHED)
     process = run(tmp_path, sys.executable, tmp_path / "caller.py")

@@ -2,14 +2,13 @@
 
 import pytest
 
-from fencepost.gate.results import Check, Reproduction, Status
+from fencepost.gate.results import Check, Status
 from fencepost.gate.runner import Runner, RunSettings
 from tests.check_files import write_check_file
-from tests.gate.queues import featured, leased
-from tests.gate.queues.support import QUICK, problems_of
-from tests.gate.techniques.support import needs_strace
+from tests.corpus.libraries import featured, leased
+from tests.gate.queues.support import DELAYS, QUICK, check_file
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 
 FIRST_CHECK = Check("guarantees", "only-what-was-put")
 
@@ -29,7 +28,7 @@ FIRST_CHECK = Check("guarantees", "only-what-was-put")
 @pytest.mark.parametrize("mode", ["DELETE", "WAL"])
 def test_a_role_that_never_works_is_a_gap(extra, gap, mode, tmp_path):
     opener = f"def open(path): queue = SweepsInClaim(path); queue.run('PRAGMA journal_mode = {mode}'); return queue"
-    with Runner(leased.check_file(tmp_path, leased.SweepsInClaim, extra=f"{extra}\n{opener}"), QUICK) as runner:
+    with Runner(check_file(tmp_path, leased.SweepsInClaim, extra=f"{extra}\n{opener}"), QUICK) as runner:
         (text,) = runner.run(FIRST_CHECK).gaps
         assert ("stale-nack" in runner.guarantees.tested) == ("nack" not in gap)
     assert text.startswith(f"mine.py:11: {gap}")
@@ -38,7 +37,7 @@ def test_a_role_that_never_works_is_a_gap(extra, gap, mode, tmp_path):
 def test_a_cancel_may_take_only_jobs_that_are_not_yet_due(tmp_path):
     sql = "DELETE FROM jobs WHERE name = :name AND attempts = 0 AND due > :now"
     cancel = f"def cancel(queue, job): return queue.run({sql!r}, name=job).rowcount"
-    with Runner(leased.check_file(tmp_path, featured.Featured, extra=f"{cancel}\n{featured.DELAYS}"), QUICK) as runner:
+    with Runner(check_file(tmp_path, featured.Featured, extra=f"{cancel}\n{DELAYS}"), QUICK) as runner:
         assert runner.run(FIRST_CHECK).gaps == []
 
 
@@ -56,39 +55,15 @@ def claim(queue):
 
 def test_a_breach_that_happens_only_once_is_an_error_with_its_calls(tmp_path):
     extra = RELEASES_ALL_ONCE.format(path=str(tmp_path / "calls"))
-    with Runner(leased.check_file(tmp_path, leased.Ordinary, extra=extra), QUICK) as runner:
+    with Runner(check_file(tmp_path, leased.Ordinary, extra=extra), QUICK) as runner:
         result = runner.run(Check("guarantees", "ack-is-final"))
     assert result.status is Status.ERROR
     assert "but not when the calls are repeated" in result.message
     assert result.reproducer[0] == "put('a')  # handle 0: None"
 
 
-def test_a_handle_that_remembers_an_earlier_sequence_is_no_breach(tmp_path):
-    with Runner(leased.check_file(tmp_path, leased.SweepsOncePerMinute), QUICK) as runner:
-        assert problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"]) == {}
-
-
-@needs_strace
-@pytest.mark.parametrize(
-    ("cls", "extra", "status"),
-    [
-        (leased.DoesNotSync, "", Status.FAILED),
-        (leased.DoesNotSync, "POWER_CUT = 'atomic'", Status.PASSED),
-        (leased.SyncsOnlyItsPuts, "", Status.PASSED),
-        (leased.SyncsOnlyItsPuts, "POWER_CUT = 'durable'", Status.FAILED),
-    ],
-)
-def test_a_put_must_survive_a_power_loss_unless_the_file_says_otherwise(cls, extra, status, tmp_path):
-    with Runner(leased.check_file(tmp_path, cls, extra=extra), QUICK) as runner:
-        result = runner.run(Check("power_cut", "1", effort=0.1))
-    assert result.status is status
-    if status is Status.FAILED and not extra:
-        assert result.message.startswith("no-job-lost: put() is not safe if the machine loses power")
-        assert "PRAGMA synchronous" in result.finding.diagnostic.help
-
-
 def test_leases_begin_at_different_times(tmp_path):
-    with Runner(leased.check_file(tmp_path, leased.InheritsTheEarliestEnd), RunSettings(effort=0.2)) as runner:
+    with Runner(check_file(tmp_path, leased.InheritsTheEarliestEnd), RunSettings(effort=0.2)) as runner:
         assert runner.guarantees.broken == ["holder-accepted", "one-holder"]
 
 
@@ -130,7 +105,7 @@ def ack(db, ticket):
     ],
 )
 def test_a_call_in_vain_that_keeps_its_snapshot_is_found(no_job, refusal, broken, tmp_path):
-    with Runner(write_check_file(tmp_path, IN_WAL_MODE.format(no_job=no_job, refusal=refusal))) as runner:
+    with Runner(write_check_file(tmp_path, IN_WAL_MODE.format(no_job=no_job, refusal=refusal)), QUICK) as runner:
         assert runner.guarantees.broken == broken
 
 
@@ -150,39 +125,6 @@ def ack(db, ticket):
     db.execute("DELETE FROM jobs WHERE id = %s", [ticket])
     db.commit()
 """
-FORGETS_TO_COMMIT = """
-def claim(db):
-    row = db.execute("SELECT name, id FROM jobs WHERE until < now() ORDER BY id FOR UPDATE SKIP LOCKED").fetchone()
-    if row:
-        db.execute("UPDATE jobs SET until = {start} + interval '60 s' WHERE id = %s", [row[1]])
-        db.commit()
-    return row
-"""
-LEASE_IS_A_SESSION = """
-def claim(db):
-    first = "SELECT min(id) FROM jobs WHERE pid IS NULL"
-    row = db.execute(f"UPDATE jobs SET pid = pg_backend_pid() WHERE id = ({first}) RETURNING name, id").fetchone()
-    db.commit()
-    return row
-def sweep(db):
-    db.execute("UPDATE jobs SET pid = NULL WHERE pid NOT IN (SELECT pid FROM pg_stat_activity)")
-    db.commit()
-"""
-
-
-@pytest.mark.parametrize(("start", "guarantee"), [("now()", "one-holder"), ("clock_timestamp()", "no-job-lost")])
-def test_a_claim_in_vain_that_leaves_its_transaction_open_is_found(start, guarantee, tmp_path):
-    """``now()`` is the start of that transaction, so the worker writes an old lease, or sees no lease expire."""
-    with Runner(write_check_file(tmp_path, ON_POSTGRES + FORGETS_TO_COMMIT.format(start=start)), QUICK) as runner:
-        assert runner.guarantees.measured == "a lease of 60 s, 12 or more attempts"
-        finding = runner.run(Check("guarantees", guarantee)).finding
-    assert finding.reproduction is Reproduction.CONFIRMED
-
-
-def test_a_lease_may_end_with_its_session_once_a_sweep_notices(tmp_path):
-    with Runner(write_check_file(tmp_path, ON_POSTGRES + LEASE_IS_A_SESSION), QUICK) as runner:
-        assert runner.guarantees.measured == "no lease, a restart ends each claim, 12 or more attempts"
-        assert problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"]) == {}
 
 
 POLLS_IN_THE_SERVER = """

@@ -10,8 +10,6 @@ from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.results import Status
 from tests.gate.report.samples import LOST_UPDATE, ended, found
 
-pytestmark = pytest.mark.unit
-
 RACE = replace(LOST_UPDATE, kind=Kind.RACE_CONDITION)
 
 

@@ -8,8 +8,6 @@ from fencepost.gate.report.annotations import annotations
 from fencepost.gate.results import Result, Status
 from tests.gate.report.samples import LOST_UPDATE, PROJECT, WRITE, found, outcome_of, run_of
 
-pytestmark = pytest.mark.unit
-
 
 def commands(*outcomes, workspace=PROJECT, **settings):
     return annotations(run_of(*outcomes, **settings), {"GITHUB_ACTIONS": "true", "GITHUB_WORKSPACE": str(workspace)})

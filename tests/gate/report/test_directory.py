@@ -8,7 +8,7 @@ from fencepost.base.verdicts import Verdict
 from fencepost.gate.report.directory import claim_results_directory, withdraw_green_reports
 from fencepost.gate.report.verdict_json import read_previous_run
 
-pytestmark = [pytest.mark.unit, pytest.mark.essential]
+pytestmark = pytest.mark.essential
 
 
 def write_reports(directory, verdict, failed=()):

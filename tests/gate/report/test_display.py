@@ -15,8 +15,6 @@ from fencepost.gate.results import Result, Status
 from tests.gate.report.samples import ended, found, outcome_of, run_of
 from tests.progress import PROGRESS_LINE
 
-pytestmark = pytest.mark.unit
-
 COLOR = re.compile(r"\x1b\[[\d;]*m")
 HALFWAY = Progress("1 of 2 checks", 0.5, "1 bug")
 

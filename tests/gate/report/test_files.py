@@ -17,8 +17,6 @@ from fencepost.gate.results import Result, Status
 from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, ended, found, outcome_of, run_of
 
-pytestmark = pytest.mark.unit
-
 
 def reproducers_in(directory):
     return {path.name: path.read_text().splitlines()[-1] for path in directory.glob("*.py")}

@@ -11,8 +11,6 @@ from fencepost.gate.report.grouping import count_groups, group_problems
 from fencepost.gate.results import Citation, Reproduction, Result, Status
 from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, WRITE, found, outcome_of
 
-pytestmark = pytest.mark.unit
-
 AFTER_CTRL_C = replace(PARTIAL_WRITE, trigger=Trigger.CTRL_C)
 RACE = replace(LOST_UPDATE, kind=Kind.RACE_CONDITION, timeline=[])
 NOWHERE = replace(PARTIAL_WRITE, location=None)

@@ -18,8 +18,6 @@ from fencepost.gate.report.presentation import finding_lines
 from fencepost.gate.results import Citation, Finding
 from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, PROJECT, READ, WRITE, crowded
 
-pytestmark = pytest.mark.unit
-
 BARE = Diagnostic(kind=Kind.HANG, trigger=Trigger.NONE, message="get() does not return")
 
 

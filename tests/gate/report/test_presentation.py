@@ -10,8 +10,6 @@ from fencepost.gate.report.presentation import FIX_SEQUENTIAL_BUG_FIRST, TRIGGER
 from fencepost.gate.results import Reproduction, Result, Status
 from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, found, outcome_of, run_of
 
-pytestmark = pytest.mark.unit
-
 
 def test_a_note_names_the_other_techniques_and_triggers():
     run = run_of(

@@ -15,8 +15,6 @@ from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
 from tests.gate.report.samples import run_of
 
-pytestmark = pytest.mark.unit
-
 KILLS = Stat("kills")
 INTERRUPTS = Stat("interrupts")
 FORKS = Stat("forks", plural="forked processes", singular="forked process")

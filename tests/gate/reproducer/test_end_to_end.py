@@ -214,7 +214,7 @@ def test_each_technique_reproduces_a_write_that_is_not_atomic(driver, is_async, 
             assert_reproduces(runner.run(Check(technique, "short", seed=1)))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_race_that_a_crowd_finds_at_random_is_reproduced_deterministically(runner_for, assert_reproduces):
     with runner_for(without_await(MODEL + DRIVERS["redis"] + IN_STEPS)) as runner:
         assert_reproduces(runner.run(Check("crowd", "1", seed=1, effort=5)))

@@ -4,8 +4,6 @@ import pytest
 
 from fencepost.gate.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Ending, Expectation, Printed, Thrown
 
-pytestmark = pytest.mark.unit
-
 RIVAL = Printed("B: add() returned")
 WRONG = Printed(ACTUAL, "1")
 LOCKED = Thrown(UNCAUGHT, ("OperationalError", "database is locked"), "locked")

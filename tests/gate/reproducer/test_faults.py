@@ -15,8 +15,6 @@ from fencepost.model.history import Operation
 from fencepost.program import network
 from fencepost.storage.base import ReproducerTools
 
-pytestmark = pytest.mark.unit
-
 CHECK_FILE = """
 def open(path):
     return [1, 2]

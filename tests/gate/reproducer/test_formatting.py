@@ -3,14 +3,10 @@
 import ast
 import sys
 
-import pytest
-
 from fencepost.findings.formatting import LINE_LENGTH, formatted
 from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.imports import sorted_imports
-
-pytestmark = pytest.mark.unit
 
 
 def test_imports_are_merged_and_sorted_in_blocks():

@@ -62,7 +62,7 @@ def test_a_worker_on_another_storage_does_without_the_postgres_proxy():
     assert [module for module in embedded_modules(["fencepost.program.worker_drivers"]) if "postgres" in module] == []
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("module", TOOL_MODULES)
 def test_an_embedded_module_needs_only_its_requirement(module, tmp_path):
     lines = [f"from fencepost.program.{module} import *"]
@@ -72,7 +72,7 @@ def test_an_embedded_module_needs_only_its_requirement(module, tmp_path):
     assert (process.returncode, process.stderr) == (0, "")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_public_tool_can_be_embedded(tmp_path):
     names = ", ".join([*public_tools.__all__, "confirm_bug", "enter_sandbox"])
     process = run_without_packages(
@@ -81,7 +81,7 @@ def test_each_public_tool_can_be_embedded(tmp_path):
     assert (process.stdout, process.stderr) == ("True\n", "")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_another_interpreter_imports_the_embedded_modules(tmp_path):
     lines = [
         "from fencepost import python",
@@ -94,7 +94,7 @@ def test_another_interpreter_imports_the_embedded_modules(tmp_path):
     assert (process.stdout, process.stderr) == ("show_effects\n", "")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_traceback_shows_the_lines_of_an_embedded_module(tmp_path):
     lines = ["from fencepost import before_statement", "before_statement(lambda: 1 / 0, 1, print)"]
     traceback = run_without_packages(tmp_path, lines).stderr
@@ -102,7 +102,7 @@ def test_a_traceback_shows_the_lines_of_an_embedded_module(tmp_path):
     assert "in before_statement\n    call()\n" in traceback
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_embedded_modules_leave_an_installed_fencepost_alone(output_of):
     lines = [
         "from fencepost import killed",
@@ -112,7 +112,7 @@ def test_the_embedded_modules_leave_an_installed_fencepost_alone(output_of):
     assert output_of(lines) == ["embedded_fencepost.program.sqlite fencepost.program.sqlite"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_guard_does_not_take_an_embedded_module_for_the_caller(output_of):
     lines = [
         "from fencepost import before_statement",
@@ -122,7 +122,7 @@ def test_the_guard_does_not_take_an_embedded_module_for_the_caller(output_of):
     assert output_of(lines) == ["None"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_embedded_tool_sees_connections_of_a_class_that_the_program_defines(output_of):
     lines = [
         "from fencepost import before_statement",

@@ -4,8 +4,6 @@ from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.violations.faults import Turn
 from fencepost.schedules.executions import Action, Execution, Request, ScheduledStep, Wait
 
-pytestmark = pytest.mark.unit
-
 
 def action(actor, text, *marks, wait=None):
     return Action(actor, Request(text), wait=wait, marks=list(marks))

@@ -427,7 +427,7 @@ def test_a_wrong_state_is_read_after_the_handles_are_closed(write, output_of):
     assert output_of(draft.lines)[-2:] == ["expected: [] or [2]", "actual: [1]"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_leak_is_printed_after_the_handles_are_closed(write, output_of):
     source = """
 import threading

@@ -21,7 +21,7 @@ from tests.check_files import COUNTERS, RACY, run_check, run_checks, write_check
 from tests.cli.helpers import COMMAND, ROOT, gate
 from tests.storage.guard.support import REDIS_DELETE
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 INTERLEAVE = Check("interleave", "short", seed=1)
 REPLAY = Check("replay", "1-of-1", patience_s=1)
@@ -54,12 +54,10 @@ def verdict_of(result):
     return result.finding.reproduction, result.finding.reproduction_detail
 
 
-@pytest.mark.slow
 def test_a_lost_update_is_confirmed(tmp_path):
     assert verdict_of(check_source(tmp_path, RACY, INTERLEAVE)) == (Reproduction.CONFIRMED, "")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fix", "detail"),
     [
@@ -82,7 +80,6 @@ def test_a_lost_update_is_not_shown_by_fixed_code(fix, detail, tmp_path):
     assert verdict_of(result) == (Reproduction.NOT_SHOWN, detail)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "detail"),
     [
@@ -102,7 +99,6 @@ def test_each_kind_of_outcome_is_compared(bug, detail, tmp_path):
     assert fixed.finding.is_contradicted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("in_reproducer", "status"), [("return 1", 2), ("return 3", 1), ("raise KeyError", 1)])
 def test_a_finding_is_inconclusive_only_if_its_reproducer_behaves_correctly(in_reproducer, status, tmp_path):
     source = f"{IN_REPRODUCER}{ONE_CALL}def add(shop):\n    if _in_reproducer(): {in_reproducer}\n    return 2\n"
@@ -132,14 +128,12 @@ def add(file, text=("a", "b")):
 """
 
 
-@pytest.mark.slow
 def test_a_generated_id_is_no_difference(tmp_path):
     result = check_source(tmp_path, NOTES + "def _stored(text): return text\n", INTERLEAVE)
     assert verdict_of(result) == (Reproduction.CONFIRMED, "")
     assert result.finding.diagnostic.difference.actual == "[Note(text='a', id=some str)]"
 
 
-@pytest.mark.slow
 def test_the_value_next_to_a_generated_id_is_compared(tmp_path):
     source = NOTES + "def _stored(text): return text.upper() if _in_reproducer() else text\n"
     reproduction, detail = verdict_of(check_source(tmp_path, source, INTERLEAVE))
@@ -242,7 +236,6 @@ def add(client): client.set("n", total(client) + 1)
 """
 
 
-@pytest.mark.slow
 @pytest.mark.essential
 @pytest.mark.parametrize(
     ("source", "variables"),
@@ -266,7 +259,6 @@ def test_a_reproducer_replaces_the_variables_that_the_guard_replaced(source, var
     assert set(values.split()).isdisjoint(variables.values())
 
 
-@pytest.mark.slow
 @pytest.mark.essential
 def test_a_borrowed_postgresql_server_is_left_as_it_was(tmp_path):
     with Resources() as resources:
@@ -280,7 +272,6 @@ def test_a_borrowed_postgresql_server_is_left_as_it_was(tmp_path):
     assert databases == [("postgres",)]
 
 
-@pytest.mark.slow
 def test_a_reproducer_does_not_wait_forever_for_a_lock_of_postgresql(tmp_path):
     source = """
 import psycopg
@@ -297,7 +288,6 @@ def add(con):
     assert verdict_of(result) == (Reproduction.CONFIRMED, "")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("flushes", [False, True])
 @pytest.mark.essential
 def test_a_reproducer_is_confined_to_a_borrowed_redis_database(flushes, tmp_path):
@@ -315,7 +305,6 @@ def test_a_reproducer_is_confined_to_a_borrowed_redis_database(flushes, tmp_path
     assert ("refused FLUSHALL" in detail) == flushes
 
 
-@pytest.mark.slow
 @pytest.mark.essential
 def test_ctrl_c_during_a_reproducer_leaves_nothing_behind(tmp_path):
     pipe = tmp_path / "pipe"

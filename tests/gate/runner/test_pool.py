@@ -22,7 +22,7 @@ def touch(handle):
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_runner_repeats_the_calls_unless_another_has_done_so(tmp_path):
     path = write_check_file(tmp_path, COUNTS_IN_THE_HANDLE)
     with pytest.raises(ConfigError, match="the same calls give different results"):
@@ -31,7 +31,7 @@ def test_a_runner_repeats_the_calls_unless_another_has_done_so(tmp_path):
         assert runner.checks
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_a_further_runner_is_told_that_the_results_repeat(tmp_path):
     path = write_check_file(tmp_path, COUNTS_IN_THE_HANDLE)
     with closing(RunnerPool(path, RunSettings(), RunnerContext())) as runners:

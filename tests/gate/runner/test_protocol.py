@@ -10,8 +10,6 @@ from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import SCENARIOS, Stat, Stats
 from tests.gate.report.samples import LOST_UPDATE
 
-pytestmark = pytest.mark.unit
-
 FINDING = Finding(
     diagnostic=replace(LOST_UPDATE, notes=["the file is not locked"]),
     reproduction=Reproduction.NOT_SHOWN,

@@ -10,13 +10,12 @@ from fencepost.gate.runner import Check, Runner, Status
 from tests.check_files import COUNTERS, RACY, write_check_file
 from tests.cli.helpers import INBOX, gate, result_file, written
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
 """The check file shares its process with the runner, so it can break a function of Fencepost."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "function", "status"),
     [
@@ -56,7 +55,6 @@ SQL = "INSERT INTO t SELECT WHERE NOT EXISTS (TABLE t); COMMIT"
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "technique"),
     [(WITHOUT_FAILPOINTS, "interleave"), (WRITES_IN_A_SUBPROCESS, "kill")],
@@ -77,7 +75,6 @@ def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
     assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: part of kill)")
 
 
-@pytest.mark.slow
 def test_what_does_not_apply_is_no_caveat(tmp_path):
     write_check_file(tmp_path, WITHOUT_FAILPOINTS)
     checks = [Check("blocked", "make"), Check("interleave", "made"), Check("interleave", "make")]

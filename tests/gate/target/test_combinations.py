@@ -3,11 +3,7 @@
 import itertools
 from random import Random
 
-import pytest
-
 from fencepost.gate.target.arguments import MAX_COMBINATIONS, combinations, varied_combinations
-
-pytestmark = pytest.mark.unit
 
 
 def test_each_combination_comes_once_and_the_first_few_cover_every_value():

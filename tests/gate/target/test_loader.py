@@ -11,7 +11,7 @@ from tests.check_files import COUNTERS, RACY, run_check, write_check_file
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, PLAIN_COMMAND, fencepost, gate, run, written
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 LIBRARY = """
 def logged(function):
@@ -146,7 +146,6 @@ def assert_lost_update_is_reproduced(directory, file_name, import_path="."):
     assert process.stdout.endswith(" 1.0\n\nThis run showed the bug.\n"), reproducer
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS_OF_ADD)
 def test_a_bug_is_found_and_reproduced_however_its_function_is_written(form, tmp_path):
     (tmp_path / "library.py").write_text(LIBRARY)
@@ -154,7 +153,6 @@ def test_a_bug_is_found_and_reproduced_however_its_function_is_written(form, tmp
     assert_lost_update_is_reproduced(tmp_path, "mine.py")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file_name", "content"),
     [
@@ -168,7 +166,6 @@ def test_a_file_is_read_as_python_reads_it(file_name, content, tmp_path):
     assert_lost_update_is_reproduced(tmp_path, file_name)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file_name", "import_line"),
     [
@@ -182,7 +179,6 @@ def test_a_project_need_not_be_installed(file_name, import_line, tmp_path):
     assert_lost_update_is_reproduced(tmp_path, file_name, import_path="src")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "message"),
     [
@@ -292,7 +288,6 @@ MISTAKES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_a_mistake_is_reported_with_its_location_and_its_fix(mistake, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)  # locations are relative to the current directory

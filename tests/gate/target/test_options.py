@@ -10,7 +10,7 @@ from fencepost.gate.runner import Runner
 from tests.check_files import RACY, write_check_file
 from tests.cli.helpers import gate, written
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 IGNORED_NAMES = """\
 POWERCUT = 'durable'
@@ -21,7 +21,6 @@ from more import clear, parse
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "message"),
     [

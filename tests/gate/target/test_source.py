@@ -7,8 +7,6 @@ from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES, POSTGRES, REDIS
 from tests.check_files import write_check_file
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("text", "storage"),

@@ -4,8 +4,6 @@ import pytest
 
 from fencepost.gate.target.syntax import is_type_checking
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("condition", "expected"),

@@ -7,7 +7,7 @@ from fencepost.gate.results import Check, Status
 from fencepost.gate.runner import Runner
 from tests.check_files import RACY, write_check_file
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 CLEAR = "async def _clear(con): pass\n"
 

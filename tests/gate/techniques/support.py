@@ -15,6 +15,9 @@ from fencepost.gate.runner import Check, Result, Runner, Status
 from tests.check_files import run_check, write_check_file
 
 ROOT = Path(__file__).parents[3]
+INBOX_FILE = ROOT / "examples" / "inbox.py"
+INBOX = INBOX_FILE.read_text()
+"""A correct check file, whose only operation is ``take(con, name, quantity)``."""
 
 needs_strace = pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
 PROGRAM_TIMEOUT_S = 60  # a reproducer that hangs must fail its test
@@ -66,22 +69,13 @@ def assert_passed(result: Result) -> None:
         raise AssertionError("\n".join([f"{result.status.name}: {result.message}", *result.reproducer]))
 
 
-def assert_technique_passes(check_file: Path, technique: str, effort: float = 1) -> None:
-    """Require that a technique has checks for the file, and that all of them pass."""
-    results = list(run_technique(check_file, technique, effort))
-    if not results:
-        raise AssertionError(f"{technique} has no checks")
-    for result in results:
-        assert_passed(result)
-
-
-def run_program(directory: Path, lines: Sequence[str]) -> subprocess.CompletedProcess[str]:
+def run_program(directory: Path, lines: Sequence[str], **variables: str) -> subprocess.CompletedProcess[str]:
     """Run these lines in a new Python, whose temporary files go beside the directory: a long TMPDIR is ignored."""
     command = [sys.executable, "-c", "\n".join(lines)]
     return subprocess.run(  # noqa: S603 - a reproducer for a check file of these tests
         command,
         cwd=directory,
-        env=os.environ | {"TMPDIR": str(directory.parent)},
+        env=os.environ | {"TMPDIR": str(directory.parent)} | variables,
         capture_output=True,
         text=True,
         timeout=PROGRAM_TIMEOUT_S,

@@ -8,7 +8,7 @@ from fencepost.findings.kinds import Trigger
 from fencepost.gate.runner import Check, Runner, Status
 from tests.gate.techniques.support import needs_strace
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 # A check file that ends in the middle of ``write``. Each of the constants below is a way to continue it.
 CHECK_FILE = '''
@@ -154,7 +154,6 @@ def run_check(directory, write, technique="syscalls", part="write", seeds=6):
         return [runner.run(replace(check, seed=seed)) for seed in range(seeds)]
 
 
-@pytest.mark.slow
 @needs_strace
 def test_a_file_that_is_replaced_passes(tmp_path):
     results = run_check(tmp_path, REPLACED)
@@ -162,7 +161,6 @@ def test_a_file_that_is_replaced_passes(tmp_path):
     assert all(result.stats.by_key()["system calls cut"] > 5 for result in results)
 
 
-@pytest.mark.slow
 @needs_strace
 def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tmp_path):
     results = run_check(tmp_path, IN_PLACE)
@@ -170,7 +168,6 @@ def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tm
     assert {result.finding.diagnostic.trigger for result in results} == {Trigger.KILL, Trigger.IO_ERROR}
 
 
-@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     "write", [IGNORES_ERRORS, IGNORES_RENAME_ERRORS.format(""), IGNORES_RENAME_ERRORS.format(", src_dir_fd=0")]
@@ -179,7 +176,6 @@ def test_ignoring_a_disk_error_fails(write, tmp_path):
     assert {result.status for result in run_check(tmp_path, write)} == {Status.FAILED}
 
 
-@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     ("write", "guarantee", "status", "lost"),
@@ -198,7 +194,6 @@ def test_a_power_loss_leaves_what_was_synced(write, guarantee, status, lost, tmp
         assert bool(result.stats.by_key().get("of them broken")) == (write in (REPLACED, IN_PLACE))
 
 
-@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     ("write", "guarantee", "status"),
@@ -271,7 +266,6 @@ def put(path, value=(1, 2)):
 """
 
 
-@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     ("write", "status"),

@@ -13,7 +13,7 @@ from fencepost.gate.runner import Check
 from fencepost.gate.techniques.interleave.races import Races
 from fencepost.model.explore import Scenario
 from tests.check_files import run_check, run_checks, write_check_file
-from tests.gate.techniques.support import assert_passed, check_source, difference, run_reproducer
+from tests.gate.techniques.support import assert_passed, check_source, run_reproducer
 
 MEMBERS = """
 import os, sqlite3, threading, time, uuid, fencepost
@@ -28,15 +28,6 @@ def _insert(con, name): return con.execute("INSERT OR IGNORE INTO members VALUES
 EFFECTS = [_send]
 """
 
-MODEL = """
-class Members(fencepost.Model):
-    empty = ()
-    probes = (fencepost.Call("members"),)
-    def actions(self, state): return [fencepost.Call("join", ("ann",)), fencepost.Call("members")]
-    def join(self, state, name): return ((name,),), None
-    def members(self, state): return state, list(state)
-MODEL = Members()
-"""
 
 IN_TRANSACTION = """
 def join(con, name="ann"):
@@ -61,10 +52,6 @@ import fencepost.gate.engine.effect_oracle
 fencepost.gate.engine.effect_oracle.MAX_DISTINCT_ORDERS = 1
 """
 
-FAULTS_AND_RACES = [
-    Check(technique, "join", effort=0.3) for technique in ("blocked", "interrupt", "kill", "interleave")
-]
-
 
 def assert_found(result, kind):
     assert result.finding, result.message
@@ -73,53 +60,6 @@ def assert_found(result, kind):
 
 
 @pytest.mark.slow
-def test_sending_after_the_commit_passes_whatever_the_arguments(tmp_path):
-    source = """
-def join(con, name=("ann", "bob")):
-    if _insert(con, name):
-        _send(name, nonce=uuid.uuid4(), sent=time.time(), lock=threading.Lock())
-"""
-    for result in run_checks(write_check_file(tmp_path, MEMBERS + source), *FAULTS_AND_RACES):
-        assert_passed(result)
-
-
-@pytest.mark.slow
-def test_a_mail_before_a_commit_that_fails_is_found_with_a_model(tmp_path):
-    path = write_check_file(tmp_path, MEMBERS + IN_TRANSACTION + MODEL)
-    blocked, interrupted = run_checks(path, Check("blocked", "join"), Check("interrupt", "join"))
-    assert_found(blocked, Kind.ORPHANED_EFFECT)
-    assert_found(interrupted, Kind.ORPHANED_EFFECT)
-    diagnostic = blocked.finding.diagnostic
-    assert diagnostic.location.source.startswith("_send(name")
-    assert any(entry.text.startswith("effect: _send(to='ann', nonce=UUID(") for entry in diagnostic.timeline)
-    assert any("fencepost.at_least_once(_send)" in note for note in diagnostic.notes)
-
-
-@pytest.mark.slow
-def test_a_retry_loop_repeats_its_mail(tmp_path):
-    source = """
-def join(con, name="ann"):
-    while True:
-        count = len(members(con))
-        _send(name)
-        if con.execute("INSERT INTO members SELECT ?1 WHERE (SELECT count(*) FROM members) = ?1", [count]).rowcount:
-            return
-"""
-    assert_found(check_source(tmp_path, MEMBERS + source, Check("interleave", "join")), Kind.DUPLICATE_EFFECT)
-
-
-@pytest.mark.slow
-def test_a_compensation_must_be_declared_and_the_finding_says_how(tmp_path):
-    declaration = "fencepost.compensated(_send, by=_undo)"
-    result = check_source(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [_send, _undo]", Check("blocked", "join"))
-    assert any(declaration in note for note in result.finding.diagnostic.notes)
-
-    path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [{declaration}, _undo]")
-    for result in run_checks(path, Check("blocked", "join", effort=0.1), Check("kill", "join", effort=0.1)):
-        assert_passed(result)
-
-
-@pytest.mark.integration
 @pytest.mark.essential
 def test_a_compensation_that_would_really_run_is_refused(tmp_path):
     path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [fencepost.compensated(_send, by=_undo)]")
@@ -141,41 +81,6 @@ def test_a_standalone_reproducer_shows_the_effects_without_the_declarations(tmp_
     ]
 
 
-@pytest.mark.slow
-def test_tasks_switch_and_are_cancelled_at_a_coroutine(tmp_path):
-    source = """
-async def join(con, name="ann"):
-    if not con.execute("SELECT * FROM members").fetchall():
-        await _send(name)
-        _insert(con, name)
-"""
-    members = MEMBERS.replace("def _send", "async def _send").replace("def open", "async def open")
-    assert_found(check_source(tmp_path, members + source, Check("cancel", "join")), Kind.ORPHANED_EFFECT)
-
-
-@pytest.mark.integration
-def test_threads_switch_at_an_effect(tmp_path):
-    source = """
-THREADS = True
-class Mailer:
-    is_greeted = False
-def open(path):
-    mailer = Mailer()
-    mailer.path = pathlib.Path(path)
-    return mailer
-def join(mailer):
-    if not mailer.is_greeted:
-        _send("ann")
-        mailer.is_greeted = True
-    mailer.path.touch()
-def members(mailer): return mailer.path.exists()
-"""
-    members = "import pathlib\ndef _send(to): raise SystemExit\nEFFECTS = [_send]\n"
-    result = check_source(tmp_path, members + source, Check("threads", "join"))
-    assert_found(result, Kind.DUPLICATE_EFFECT)
-    assert difference(result).startswith("_send(...) was called 2 times")
-
-
 class Names(Model):
     empty = frozenset()
 
@@ -194,22 +99,11 @@ def test_with_effects_a_call_races_with_itself_although_the_two_commute(has_effe
     assert (((call,),) in [race.rivals for race in pairs]) is has_effects
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_effect_in_open_is_left_unchecked_with_a_warning(tmp_path, capfd):
     source = MEMBERS.replace("    return con", "    _send('hello')\n    return con") + IN_TRANSACTION
     assert_passed(check_source(tmp_path, source, Check("kill", "join")))
     assert "the calls of _send() are not checked" in capfd.readouterr().err
-
-
-@pytest.mark.integration
-def test_another_operation_may_call_the_compensation(tmp_path):
-    source = """
-def leave(con, name="ann"):
-    if con.execute("DELETE FROM members WHERE name = ?", (name,)).rowcount:
-        _undo(name)
-EFFECTS = [fencepost.compensated(_send, by=_undo), _undo]
-"""
-    assert_passed(check_source(tmp_path, MEMBERS + COMPENSATING + source, Check("interleave", "join", effort=0.2)))
 
 
 @pytest.mark.slow

@@ -9,8 +9,7 @@ from fencepost.gate.building_blocks.random_programs import PROGRAM_LENGTH
 from fencepost.gate.runner import Check, Runner, RunSettings, Status
 from fencepost.gate.target.source import module_at
 from tests.check_files import write_check_file
-from tests.gate.techniques.inboxes import INBOX, INBOX_FILE
-from tests.gate.techniques.support import check_source
+from tests.gate.techniques.support import INBOX, INBOX_FILE, check_source
 
 ECHO = """
 import os
@@ -52,7 +51,7 @@ def take(con, name, quantity):
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_no_program_is_almost_a_copy_of_another(tmp_path):
     result = check_source(tmp_path, ECHO + SAY_AND_LOG, Check("programs", "1", seed=1))
     assert result.stats.by_key() == {"programs": 100, "calls": 3000}
@@ -64,7 +63,7 @@ def test_no_program_is_almost_a_copy_of_another(tmp_path):
         assert equal_calls < 20
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_failure_counts_if_it_happens_only_once(tmp_path):
     source = INBOX + TAKE_THAT_IS_WRONG_IF.format(condition="len(results) == 40")
     assert check_source(tmp_path, source, Check("programs", "1")).status is Status.FAILED

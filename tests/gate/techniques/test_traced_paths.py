@@ -25,7 +25,7 @@ NAMES = {
     "flags": "O_CREAT|RWF_SYNC",
 }
 
-pytestmark = [needs_strace, pytest.mark.integration, pytest.mark.parametrize("name", NAMES.values(), ids=list(NAMES))]
+pytestmark = [needs_strace, pytest.mark.slow, pytest.mark.parametrize("name", NAMES.values(), ids=list(NAMES))]
 
 
 def use(file):

@@ -6,8 +6,6 @@ import pytest
 
 from fencepost.gate.violations.problems import WrongState
 
-pytestmark = pytest.mark.unit
-
 
 class Job(NamedTuple):
     name: str

@@ -8,8 +8,6 @@ import pytest
 from fencepost.gate.violations.timeline import Cancellation, CancelledCall
 from fencepost.model.base import Call, Ticket
 
-pytestmark = pytest.mark.unit
-
 CALL = Call("claim", ("worker",), Ticket(1))
 CANCELLED = CancelledCall(CALL, Cancellation((2, 3), patience_s=0.5))
 

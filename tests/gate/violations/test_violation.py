@@ -2,15 +2,11 @@
 
 import pickle
 
-import pytest
-
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import Remark
 from fencepost.gate.violations.violation import OpenOnly, Violation
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
-
-pytestmark = pytest.mark.unit
 
 
 def test_pickling_keeps_all_fields_and_the_time_of_the_violation():

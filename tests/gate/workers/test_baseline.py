@@ -14,7 +14,7 @@ from tests.gate.workers.check_files import (
     runner_for,
 )
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 LATE_ASYNCPG_WORKER = """
 from fencepost import did
@@ -67,7 +67,6 @@ def test_a_comment_before_each_statement_changes_no_check(tmp_path, comment):
     assert checks(tmp_path / "commented", commented) == checks(tmp_path / "plain", plain)
 
 
-@pytest.mark.slow
 def test_a_keyword_may_contain_the_number_of_a_failpoint(tmp_path):
     worker = marking_worker("""con.execute("INSERT INTO jobs (status) VALUES ('a worker')")""")
     outcome = run_fencepost(tmp_path, SQLITE_QUEUE + worker, "gate", "mine.py", "-k", "killed and INSERT and #1")
@@ -86,7 +85,6 @@ def test_a_row_that_comes_and_goes_at_startup_is_not_a_leftover(tmp_path):
     assert "stored as unfinished" not in outcome.output
 
 
-@pytest.mark.slow
 def test_a_driver_that_is_not_intercepted_is_reported_as_skipped(tmp_path):
     queue = SQLITE_QUEUE.replace("sqlite3.connect", "__import__('_sqlite3').connect")
     outcome = run_fencepost(tmp_path, queue + LEASING_WORKER, "gate", "mine.py", "-k", "storage")
@@ -98,7 +96,6 @@ def test_a_driver_that_is_imported_only_by_the_running_worker_is_intercepted(tmp
         assert "DELETE FROM jobs WHERE #1" in {check.part for check in runner.checks}
 
 
-@pytest.mark.slow
 def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_path):
     creates_table = 'connect().execute("CREATE TABLE created_by_the_import (id)")\n'
     with runner_for(tmp_path, SQLITE_QUEUE + creates_table + MARKING_WORKER) as runner:
@@ -107,7 +104,6 @@ def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_pat
     assert "runs job 'b'" in [entry.text for entry in result.finding.diagnostic.timeline]
 
 
-@pytest.mark.slow
 def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path):
     setup = (
         "import subprocess\n"
@@ -118,7 +114,6 @@ def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path
         assert "did a #1" in {check.part for check in runner.checks}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),
     [

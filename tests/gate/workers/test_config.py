@@ -5,7 +5,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from tests.gate.workers.check_files import MARKING_WORKER, PEEKING_WORKER, SQLITE_QUEUE, runner_for
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 VALID_FILE = SQLITE_QUEUE + MARKING_WORKER
 MISTAKES = {
@@ -21,7 +21,6 @@ MISTAKES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("message", MISTAKES)
 def test_a_mistake_in_the_file_is_reported_in_one_line(message, tmp_path):
     with pytest.raises(ConfigError) as error, runner_for(tmp_path, MISTAKES[message]):

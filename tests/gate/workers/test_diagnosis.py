@@ -26,8 +26,6 @@ from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.records import Disconnected, Exited, Signaled, Started, UncaughtError, WorkerStep
 from fencepost.storage.guard.addresses import ServerKind
 
-pytestmark = pytest.mark.unit
-
 PRODUCER = 0
 FIRST = 1
 SECOND = 2

@@ -62,7 +62,6 @@ def run_and_listen(directory, source, check, database=""):
     return result, [notice.text for notice in notices if notice.topic is Topic.GAP]
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("options", "can_set_clock", "is_gap"),
     [
@@ -77,7 +76,6 @@ def test_a_missing_takeover_is_a_gap_if_one_is_expected(options, can_set_clock, 
     assert bool(gaps.no_takeover(target_with(**options).config, can_set_clock=can_set_clock)) is is_gap
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(("promise", "kind"), [("at least once", Unsupported), ("exactly once", Unchecked)])
 def test_a_machine_that_stays_busy_is_a_gap_only_if_a_duplicate_is_forbidden(promise, kind, monkeypatch, tmp_path):
     script(monkeypatch, slow, "_attempt", *[slow._MachineStalled()] * slow.ATTEMPTS)
@@ -86,7 +84,6 @@ def test_a_machine_that_stays_busy_is_a_gap_only_if_a_duplicate_is_forbidden(pro
     assert error.type is kind
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("promise", "evidence", "is_gap"),
     [("exactly once", None, True), ("at least once", None, False), ("exactly once", "it repeats", False)],
@@ -97,7 +94,6 @@ def test_a_forbidden_duplicate_that_does_not_repeat_is_a_gap(promise, evidence, 
     assert [text.startswith("mine.py: the slow job 'a' ran twice") for text in posted] == [True] * is_gap
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(("promise", "is_gap"), [("at least once", True), ("at most once", False)])
 def test_a_forbidden_loss_that_does_not_repeat_is_a_gap(promise, is_gap, posted, monkeypatch, tmp_path):
     script(monkeypatch, samples, "_sample_retry", None, "a sample")
@@ -106,7 +102,6 @@ def test_a_forbidden_loss_that_does_not_repeat_is_a_gap(promise, is_gap, posted,
     assert [text.startswith("mine.py: job 'a' raised once") for text in posted] == [True] * is_gap
 
 
-@pytest.mark.unit
 def test_a_loss_does_not_excuse_a_duplicate_after_a_backlog(monkeypatch, tmp_path):
     duplicate = SimpleNamespace(problem=JobDuplicated("a", 2))
     script(monkeypatch, backlog, "_run", duplicate, SimpleNamespace(problem=JobLost("a")))
@@ -148,7 +143,7 @@ def test_a_gap_names_the_file_and_its_cause(source, check, cause, tmp_path):
     assert gap.startswith(f"mine.py: {cause}")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_clock_that_cannot_be_set_is_a_gap(other_redis, tmp_path):
     url = f"redis://127.0.0.1:{other_redis.url.port}"
     result, [gap] = run_and_listen(tmp_path, REDIS_QUEUE + POPPING_WORKER, Check("together", "backlog"), url)

@@ -6,8 +6,6 @@ from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.gate.workers.history import _may_write
 from fencepost.gate.workers.records import WorkerStep
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("statement", "expected"),

@@ -18,8 +18,6 @@ from fencepost.gate.workers.stalls import NEW_JOBS
 from fencepost.model.queues.values import Value, Values
 from fencepost.program.worker_startup import import_check_file, put_arguments
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.fixture
 def load(tmp_path, monkeypatch):

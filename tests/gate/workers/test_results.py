@@ -11,8 +11,6 @@ from fencepost.gate.workers.facts import facts_in, without_ids
 from fencepost.gate.workers.results import Change, Sample, learn_results
 from fencepost.storage.rows import Rows, StoredRow, value_of
 
-pytestmark = pytest.mark.unit
-
 RANDOM = random.Random(1)
 
 

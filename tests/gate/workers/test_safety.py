@@ -21,7 +21,7 @@ from tests.gate.workers.check_files import (
 pytestmark = pytest.mark.essential
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_worker_cannot_connect_to_another_redis(other_redis, tmp_path):
     other_redis.admin.execute("RPUSH", "jobs", "real")
     worker = POPPING_WORKER.replace("connect()", f"redis.Redis('127.0.0.1', {other_redis.url.port})")

@@ -16,14 +16,10 @@ from fencepost.gate.results import Reproduction, Status
 from fencepost.gate.runner import Check
 from fencepost.gate.workers.symptoms import DuplicatedJob, MissingJob
 from tests.gate.workers.check_files import (
-    IGNORE_SIGTERM,
-    LEASING_WORKER,
-    MARKING_WORKER,
     PEEKING_WORKER,
     POPPING_WORKER,
     REDIS_QUEUE,
     SQLITE_QUEUE,
-    marking_worker,
     run_fencepost,
     runner_for,
 )
@@ -96,58 +92,12 @@ def test_the_guard_is_active_while_a_reproducer_is_confirmed(other_redis, tmp_pa
 
 
 @pytest.mark.slow
-def test_a_reproducer_that_needs_the_clock_of_the_database_does_not_show_the_bug(tmp_path):
-    finding = finding_of(tmp_path, SQLITE_QUEUE + LEASING_WORKER, KILL_AFTER_JOB)
-    assert finding.reproduction is Reproduction.NOT_SHOWN
-    assert finding.reproduction_detail == (
-        """it printed "completions: {'a': 1, 'b': 1}"; unlike the check, it does not advance the database's clock"""
-    )
-
-
-@pytest.mark.slow
-def test_a_missing_job_does_not_confirm_a_reproducer_that_advances_the_clock(tmp_path):
-    finding = finding_of(tmp_path, SQLITE_QUEUE + MARKING_WORKER, Check("killed", "the start of job a #1"))
-    assert (finding.diagnostic.kind, finding.reproduction) == (Kind.JOB_LOST, Reproduction.NOT_RUN)
-    assert finding.reproduction_detail == (
-        "unlike the check, it does not advance the database's clock, so it cannot tell this bug from an unexpired lease"
-    )
-
-
-@pytest.mark.slow
-def test_a_reproducer_is_confirmed_on_a_server(tmp_path):
-    worker = POPPING_WORKER.replace("queue = connect()", "queue = connect(); open('only one worker', 'x')")
-    finding = finding_of(tmp_path, REDIS_QUEUE + worker, Check("together", "1"))
-    assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("worker", "check"),
-    [
-        pytest.param(LEASING_WORKER, Check("stopped", "the start of job a #1"), id="delayed"),
-        pytest.param(marking_worker(IGNORE_SIGTERM), Check("stopped", "did a #1"), id="slow shutdown"),
-        pytest.param(marking_worker("open('only one worker', 'x')"), Check("together", "1"), id="crash"),
-    ],
-)
-def test_a_reproducer_is_confirmed(worker, check, tmp_path):
-    finding = finding_of(tmp_path, SQLITE_QUEUE + worker, check)
-    assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")
-
-
-@pytest.mark.slow
 def test_only_the_first_of_similar_reproducers_is_run(tmp_path):
     with runner_for(tmp_path, SQLITE_QUEUE + PEEKING_WORKER) as runner:
         runner.run(KILL_AFTER_JOB)
         finding = runner.run(Check("killed", "did b #1")).finding
     assert finding.reproduction is Reproduction.NOT_RUN
     assert finding.reproduction_detail == "the similar reproducer of killed[did a #1] was run instead"
-
-
-@pytest.mark.slow
-def test_the_reproducer_of_a_leftover_is_not_run(tmp_path):
-    finding = finding_of(tmp_path, SQLITE_QUEUE + MARKING_WORKER, KILL_AFTER_JOB)
-    assert finding.reproduction is Reproduction.NOT_RUN
-    assert finding.reproduction_detail == "it leaves the data in the storage, but does not inspect it"
 
 
 @pytest.mark.parametrize(
@@ -225,9 +175,3 @@ def test_a_connection_that_only_the_reproducer_opens_is_refused(tmp_path):
         source = SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer
         outcome = run_fencepost(tmp_path, source, "gate", f"mine.py::{KILL_AFTER_JOB.name}", "-n", "1")
     assert f"the sandbox stops code that connects to 127.0.0.1:{address[1]}" in " ".join(outcome.output.split())
-
-
-@pytest.mark.slow
-def test_a_worker_may_import_an_extension_in_rust(tmp_path):
-    finding = finding_of(tmp_path, "import pydantic_core\n" + SQLITE_QUEUE + PEEKING_WORKER, KILL_AFTER_JOB)
-    assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")

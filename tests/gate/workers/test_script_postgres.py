@@ -17,7 +17,7 @@ def url():
         yield replace(OwnPostgresServer(resources).url, database="postgres").text
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_only_an_empty_database_is_used(url, tmp_path, monkeypatch):
     real = {"PGHOST": "db.invalid", "PGSERVICE": "shop", "REDIS_URL": "rediss://:secret@cache.invalid/3"}

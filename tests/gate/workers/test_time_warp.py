@@ -12,10 +12,8 @@ from typing import NamedTuple
 
 import pytest
 
-from fencepost.gate.runner import Check, Status
 from fencepost.gate.workers.time_warp import FAST_POLL_S, TimeWarp
 from fencepost.gate.workers.warped_waits import follow_time_warp
-from tests.gate.workers.check_files import REDIS_QUEUE, runner_for
 
 WAITING_PROCESS = """
 import asyncio, os, pathlib, pickle, queue, select, signal, socket, subprocess, sys, threading, time
@@ -84,20 +82,6 @@ OTHER_WAITS = [
     "sys.modules['gevent'] = sys; time.sleep(SECONDS)",
 ]
 
-RECOVERING_WORKER = """
-def worker():
-    queue = connect()
-    mine = f"of {{os.getpid()}}"
-    while True:
-        while job := queue.lmove("jobs", mine):
-            did(job)
-            queue.rpop(mine)
-        {pause}
-        for key in queue.keys("of *"):  # only now does it look for the jobs of dead workers
-            if not psutil.pid_exists(int(key[3:])):
-                queue.lmove(key, "jobs")
-"""
-
 
 class Timing(NamedTuple):
     waited_s: float  # by the clocks of the waiting process
@@ -143,7 +127,7 @@ def test_no_time_is_skipped_during_other_waits(wait, time_a_wait):
     assert timing.skipped_s == 0
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_no_time_is_skipped_while_the_server_is_busy(time_a_wait):
     busy_server = os.getpid()  # this process is running whenever it reads its own state
     assert time_a_wait("connect(REDIS).recv(1)", 0.3, [busy_server]).skipped_s == 0
@@ -180,33 +164,3 @@ def test_the_patches_are_undone_at_the_end_of_the_context(tmp_path):
     with follow_time_warp(TimeWarp(tmp_path)):
         assert all(now is not original for now, original in zip(patchable(), originals, strict=True))
     assert patchable() == originals
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("pause", "status"),
-    [
-        pytest.param("for _ in range(600): time.sleep(0.01)", Status.PASSED, id="counted sleeps"),
-        pytest.param(
-            "until = time.time() + 6\n        while time.time() < until: time.sleep(0.05)",
-            Status.PASSED,
-            id="time of day",
-        ),
-        pytest.param("for _ in range(2): queue.blpop('nothing', timeout=3)", Status.PASSED, id="long server timers"),
-        pytest.param(
-            "for _ in range(55): queue.blpop('nothing', timeout=0.1)", Status.PASSED, id="short server timers"
-        ),
-        pytest.param("select.select([], [], [], 6)", Status.PASSED, id="not warped"),
-        pytest.param(
-            "while time.monotonic() < time.clock_gettime(time.CLOCK_MONOTONIC) + 1: time.sleep(0.1)",
-            Status.PASSED,
-            id="only after a jump",
-        ),
-        pytest.param("time.sleep(600)", Status.FAILED, id="too late"),
-    ],
-)
-def test_a_worker_may_take_a_few_seconds_to_recover_a_job(pause, status, tmp_path):
-    with runner_for(tmp_path, REDIS_QUEUE + RECOVERING_WORKER.format(pause=pause)) as runner:
-        result = runner.run(Check("stopped", "the start of job a #1"))
-    assert result.status is status, result
-    assert result.stats.by_key() == {"workers disturbed": 1}

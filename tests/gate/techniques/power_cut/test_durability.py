@@ -10,8 +10,6 @@ import pytest
 
 from fencepost import client, worker
 
-pytestmark = pytest.mark.unit
-
 SECTOR_BYTES = 4096
 F_FULLFSYNC = 51  # as on macOS
 

@@ -16,8 +16,6 @@ from fencepost.gate.techniques.power_cut.events import (
 from fencepost.gate.techniques.power_cut.ext4 import BLOCK_BYTES, Ext4Disk, ext4_crash_states
 from fencepost.storage.files.directory import Entry
 
-pytestmark = pytest.mark.unit
-
 OLD = 2
 NEW = 3
 BLOCK = b"x" * BLOCK_BYTES

@@ -55,7 +55,7 @@ def can_mount(directory):
     return subprocess.run(command, cwd=directory, capture_output=True, check=False).returncode == 0  # noqa: S603
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(("sync", "lost"), [("sync", [0] * 5), ("no sync", [1] * 5)])
 def test_only_the_directory_sync_makes_acknowledged_jobs_survive_a_power_loss(sync, lost, tmp_path):
     if not can_mount(tmp_path):

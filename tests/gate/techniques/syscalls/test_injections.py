@@ -6,8 +6,6 @@ import pytest
 
 from fencepost.gate.techniques.syscalls.injections import possible_injections
 
-pytestmark = pytest.mark.unit
-
 
 def injections_in(trace):
     return list(possible_injections(trace, Path("/data")))

@@ -101,7 +101,7 @@ def test_the_pair_is_undecided_if_a_version_fails_alone(tmp_path):
     assert not result.stats
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_missing_directory_is_reported(tmp_path):
     with pytest.raises(ConfigError, match="the directory 'old' in VERSIONS does not exist"):
         Runner(write_check_file(tmp_path, CHECK_FILE))

@@ -1,0 +1,22 @@
+"""A result that never varies is not checked if it comes from a repair."""
+
+# /// expect
+# ["kill[put]"]
+# seed = 1
+# effort = 0.2
+# ///
+
+import sqlite3
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS blobs (k PRIMARY KEY)")
+    con.execute("CREATE TABLE IF NOT EXISTS names (k PRIMARY KEY)")
+    return con
+
+def put(con, key=("x", "y")):
+    con.execute("INSERT OR IGNORE INTO blobs VALUES (?)", (key,))
+    con.execute("INSERT OR IGNORE INTO names VALUES (?)", (key,))
+
+def names(con): return con.execute("SELECT k FROM names ORDER BY k").fetchall()
+def clean(con): return con.execute("DELETE FROM blobs WHERE k NOT IN (SELECT k FROM names)").rowcount

@@ -1,0 +1,21 @@
+# /// expect
+# ["clock[step back]"]
+# effort = 0.1
+# status = "warning"
+# kind = "clock-change"
+# at = 'return db.execute("SELECT name, at FROM t WHERE at <= unixepoch() + 1 ORDER BY at'
+# message = "newest() returns an incorrect result after the clock is set back"
+# ///
+
+import sqlite3, time
+
+def open(path):
+    db = sqlite3.connect(path, isolation_level=None)
+    db.execute("CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, name, at)")
+    return db
+
+def write(db, name: str):
+    db.execute("INSERT INTO t (name, at) VALUES (?, ?)", (name, time.time()))
+
+def newest(db):
+    return db.execute("SELECT name, at FROM t WHERE at <= unixepoch() + 1 ORDER BY at DESC").fetchone()

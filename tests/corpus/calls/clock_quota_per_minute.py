@@ -1,0 +1,22 @@
+"""Code that merely follows the clock passes."""
+
+# /// expect
+# ["clock[step back]"]
+# effort = 0.1
+# ///
+
+import sqlite3, time
+
+def open(path):
+    db = sqlite3.connect(path, isolation_level=None)
+    db.execute("CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, name, at)")
+    return db
+
+WAIT = 11 * 3600
+
+def use(db):
+    period = time.time() // 60
+    if db.execute("SELECT 1 FROM t WHERE name = ?", (period,)).fetchone():
+        return False
+    db.execute("INSERT INTO t (name) VALUES (?)", (period,))
+    return True

@@ -1,0 +1,25 @@
+"""The first json.dump is harmless, and writes from the same line of the library as the second."""
+
+# /// expect
+# ["interrupt[add]"]
+# kind = "partial-write"
+# at = 'with path.open("a") as file:'
+# raises = "JSONDecodeError"
+# ///
+
+import json, pathlib
+
+def open(path): return pathlib.Path(path)
+def names(path): return [json.loads(line)["name"] for line in path.read_text().splitlines()] if path.exists() else []
+
+def add(path, name="a"):
+    with path.open("a") as file:
+        json.dump({"name": name}, file)
+        file.write("\n")
+
+append = add
+
+def add(path, name="a"):
+    with path.with_suffix(".last").open("w") as file:
+        json.dump(name, file)
+    append(path, name)

@@ -1,0 +1,27 @@
+"""A declared exception includes its subclasses."""
+
+# /// expect
+# [blocked]
+# status = "passed"
+# ///
+
+import sqlite3
+from fencepost import busy
+
+class Busy(Exception): pass
+class TableBusy(Busy): pass
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, text)")
+    return con
+
+def rows(con): return con.execute("SELECT * FROM t").fetchall()
+
+@busy(Busy)
+def allow(con):
+    try:
+        return con.execute("INSERT INTO t SELECT NULL, '' WHERE (SELECT count(*) FROM t) < 2").rowcount == 1
+    except sqlite3.OperationalError:
+        pass
+    raise TableBusy

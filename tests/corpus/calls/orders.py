@@ -1,0 +1,22 @@
+"""It serves the oldest order first, so no two calls may read the same time."""
+
+# /// expect
+# ["interleave[claim]"]
+# seed = 1
+# ///
+
+import asyncio, sqlite3, time
+
+async def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS orders (dish, placed_at)")
+    return con
+
+async def place(con, dish: str):
+    con.execute("INSERT INTO orders VALUES (?, ?)", (dish, time.time()))
+    await asyncio.sleep(0)
+
+async def claim(con):
+    oldest = "SELECT rowid FROM orders ORDER BY placed_at, dish LIMIT 1"
+    await asyncio.sleep(0)
+    return con.execute(f"DELETE FROM orders WHERE rowid = ({oldest}) RETURNING dish").fetchall()

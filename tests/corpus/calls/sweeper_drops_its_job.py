@@ -1,0 +1,26 @@
+"""This resembles a harmless race, but it does harm."""
+
+# /// expect
+# ["interleave[sweep]"]
+# seed = 1
+# effort = 0.2
+# kind = "race-condition"
+# at = 'if not con.execute("INSERT OR IGNORE INTO guard VALUES (1)").rowcount:'
+# ///
+
+import sqlite3
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS scans (id INTEGER PRIMARY KEY, state, token)")
+    con.execute("CREATE TABLE IF NOT EXISTS guard (id PRIMARY KEY)")
+    return con
+
+def submit(con): con.execute("INSERT OR IGNORE INTO scans VALUES (1, 'new', 0)")
+
+def sweep(con):
+    swept = con.execute("DELETE FROM scans RETURNING id").fetchall()
+    if not con.execute("INSERT OR IGNORE INTO guard VALUES (1)").rowcount:
+        return False
+    con.execute("DELETE FROM guard")
+    return swept

@@ -1,0 +1,28 @@
+"""A harmless race is a warning."""
+
+# /// expect
+# ["interleave[sweep]"]
+# seed = 1
+# effort = 0.2
+# status = "warning"
+# kind = "race-condition"
+# at = 'con.execute("DELETE FROM guard")'
+# clauses = "A call that gives up and changes nothing should be declared as busy."
+# ///
+
+import sqlite3
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS scans (id INTEGER PRIMARY KEY, state, token)")
+    con.execute("CREATE TABLE IF NOT EXISTS guard (id PRIMARY KEY)")
+    return con
+
+def submit(con): con.execute("INSERT OR IGNORE INTO scans VALUES (1, 'new', 0)")
+
+def sweep(con):
+    if not con.execute("INSERT OR IGNORE INTO guard VALUES (1)").rowcount:
+        return False
+    swept = con.execute("DELETE FROM scans RETURNING id").fetchall()
+    con.execute("DELETE FROM guard")
+    return swept

@@ -1,0 +1,23 @@
+"""A race that raises does not hide a second holder."""
+
+# /// expect
+# search_effort = 0.01
+#
+# ["interleave[claim]"]
+# guarantee = "one-holder"
+# function = "claim"
+# also_broken = "no-exceptions"
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.leased import ClaimsInTwoStepsAndRaises
+
+MODEL = QueueGuarantees()
+
+def open(path): return ClaimsInTwoStepsAndRaises(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()

@@ -1,0 +1,25 @@
+"""A put must survive a power loss."""
+
+# /// expect
+# search_effort = 0.01
+#
+# ["power_cut[1]"]
+# effort = 0.1
+# guarantee = "no-job-lost"
+# function = "put"
+# message = "no-job-lost: put() is not safe if the machine loses power"
+# help = "PRAGMA synchronous"
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.leased import DoesNotSync
+
+MODEL = QueueGuarantees()
+
+def open(path): return DoesNotSync(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()

@@ -1,0 +1,26 @@
+# /// expect
+# search_effort = 0.01
+# measured = "a lease of 60 s, a backoff of 5 s, 3 attempts, cancel() ends a job"
+#
+# [guarantees]
+#
+# [interleave]
+# effort = 0.2
+#
+# [kill]
+# effort = 0.2
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.featured import Featured
+
+MODEL = QueueGuarantees()
+
+def open(path): return Featured(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()
+def cancel(queue, ticket): return queue.reject(ticket)

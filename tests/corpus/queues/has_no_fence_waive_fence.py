@@ -1,0 +1,18 @@
+# /// expect
+# search_effort = 0.01
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.leased import HasNoFence
+
+MODEL = QueueGuarantees(waive='fence')
+
+def open(path): return HasNoFence(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()

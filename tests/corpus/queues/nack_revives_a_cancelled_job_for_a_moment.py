@@ -1,0 +1,23 @@
+# /// expect
+# search_effort = 0.01
+#
+# ["kill[nack]"]
+# guarantee = "cancel-is-final"
+# function = "nack"
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.featured import NackRevivesACancelledJobForAMoment
+
+MODEL = QueueGuarantees()
+
+def open(path): return NackRevivesACancelledJobForAMoment(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()
+def cancel(queue, job): return queue.cancel(job)

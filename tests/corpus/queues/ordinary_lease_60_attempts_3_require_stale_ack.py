@@ -1,0 +1,18 @@
+# /// expect
+# search_effort = 0.01
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.leased import Ordinary
+
+MODEL = QueueGuarantees(lease_s=60, attempts=3, require='stale-ack')
+
+def open(path): return Ordinary(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()

@@ -1,0 +1,26 @@
+# /// expect
+# search_effort = 0.01
+#
+# ["guarantees[equal-jobs]"]
+# guarantee = "equal-jobs"
+# function = "put"
+#
+# ["guarantees[equal-jobs 2]"]
+# guarantee = "equal-jobs"
+# function = "put"
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.featured import PutRestartsAnEqualJob
+
+MODEL = QueueGuarantees()
+
+def open(path): return PutRestartsAnEqualJob(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()

@@ -1,0 +1,22 @@
+# /// expect
+# search_effort = 0.01
+#
+# ["guarantees[stale-reject]"]
+# guarantee = "stale-reject"
+# function = "reject"
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.featured import RetriesWhatAStaleTicketHasRejected
+
+MODEL = QueueGuarantees()
+
+def open(path): return RetriesWhatAStaleTicketHasRejected(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def sweep(queue): return queue.sweep()
+def reject(queue, ticket): return queue.reject(ticket)

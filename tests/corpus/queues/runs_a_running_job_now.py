@@ -1,0 +1,27 @@
+# /// expect
+# search_effort = 0.01
+#
+# ["guarantees[one-holder]"]
+# guarantee = "one-holder"
+# function = "move"
+#
+# ["guarantees[holder-accepted]"]
+# guarantee = "holder-accepted"
+# function = "move"
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.featured import RunsARunningJobNow
+
+MODEL = QueueGuarantees()
+
+def open(path): return RunsARunningJobNow(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()
+def run_now(queue, job): return queue.run_now(job)

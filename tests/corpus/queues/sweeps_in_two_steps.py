@@ -1,0 +1,22 @@
+# /// expect
+# search_effort = 0.01
+#
+# ["interleave[sweep]"]
+# guarantee = "one-holder"
+# function = "sweep"
+#
+# [guarantees]
+# ///
+
+from fencepost import QueueGuarantees
+from tests.corpus.libraries.leased import SweepsInTwoSteps
+
+MODEL = QueueGuarantees()
+
+def open(path): return SweepsInTwoSteps(path)
+def put(queue, job): return queue.put(job)
+def claim(queue): return (job := queue.claim()) and (job.name, job)
+def ack(queue, ticket): return queue.ack(ticket)
+def nack(queue, ticket): return queue.nack(ticket)
+def extend(queue, ticket): return queue.extend(ticket)
+def sweep(queue): return queue.sweep()

@@ -1,0 +1,40 @@
+"""A worker that may lose the job must still take others."""
+
+# /// expect
+# ["killed[the start of job a #1]"]
+# kind = "worker-stalled"
+# at = "did(name)"
+# help = "notice when a child process dies"
+# ///
+
+import os, sqlite3, time
+from fencepost import did
+
+def connect():
+    con = sqlite3.connect("queue.db", isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS jobs (id INTEGER PRIMARY KEY, name TEXT, status TEXT DEFAULT 'new')")
+    return con
+
+def put(job):
+    connect().execute("INSERT INTO jobs (name) VALUES (?)", (job,))
+
+def run(sql):
+    con = connect()
+    rows = con.execute(sql).fetchall()
+    con.close()  # a connection must not cross a fork
+    return rows
+
+def worker():
+    run("UPDATE jobs SET status = 'new' WHERE status = 'taken'")
+    first = "(SELECT min(id) FROM jobs WHERE status = 'new')"
+    while True:
+        for id, name in run(f"UPDATE jobs SET status = 'taken' WHERE id = {first} RETURNING id, name"):
+            if os.fork() == 0:
+                did(name)
+                run(f"UPDATE jobs SET status = 'done' WHERE id = {id}")
+                os._exit(0)
+            if os.wait()[1]:
+                time.sleep(1e8)
+        time.sleep(0.05)
+
+PROMISE = {"killed": "at most once"}

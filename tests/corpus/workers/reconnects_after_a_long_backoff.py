@@ -1,0 +1,28 @@
+"""A worker is not blamed for a pause."""
+
+# /// expect
+# ["unanswered[LREM jobs b #1]"]
+# ///
+
+import os, time
+import redis
+from fencepost import did
+
+def connect():
+    return redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True)
+
+def put(job):
+    connect().rpush("jobs", job)
+
+def worker():
+    queue = connect()
+    while True:
+        try:
+            if job := queue.lindex("jobs", 0):
+                did(job)
+                queue.lrem("jobs", 1, job)
+            else:
+                time.sleep(1)
+        except redis.ConnectionError:
+            time.sleep(300)
+    time.sleep(1e8)

@@ -1,0 +1,41 @@
+"""A job that has not reached the lease is no pass."""
+
+# /// expect
+# ["slow[the start of job a #1]"]
+# effort = 10
+# status = "skipped"
+# message = "without a duplicate, but the lease is 86,400 s"
+# ///
+
+import sqlite3, sys, time
+from fencepost import did
+
+LEASE_S = 86400
+PROMISE = 'exactly once'
+
+def execute(sql, *values):
+    con = sqlite3.connect("queue.db", isolation_level=None, timeout=60)
+    con.execute("PRAGMA synchronous = OFF")
+    return con.execute(sql, values).fetchall()
+
+def make():
+    execute("CREATE TABLE jobs (name, due)")
+
+def put(job):
+    execute("INSERT INTO jobs VALUES (?, 0)", job)
+
+def worker():
+    claim = "UPDATE jobs SET due = ? WHERE name = (SELECT min(name) FROM jobs WHERE due < ?) RETURNING name"
+    while True:
+        for (job,) in execute(claim, time.time() + LEASE_S, time.time()):
+            try:
+                run(job)
+            except TimeoutError:
+                continue
+            execute("DELETE FROM jobs WHERE name = ?", job)
+        time.sleep(1)
+
+if slow := sys.modules.get("fencepost.gate.workers.slow"):
+    slow.BUDGET_S = 0
+
+run = did
