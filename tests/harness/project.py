@@ -35,7 +35,8 @@ def link_fencepost(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def _copy_directories(*names: str) -> None:
     for name in names:
-        shutil.copytree(ROOT / name, name, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
+        # Bytecode saves each test some seconds. But that of pytest has the path of the original in it.
+        shutil.copytree(ROOT / name, name, symlinks=True, ignore=shutil.ignore_patterns("*-pytest-*.pyc*"))
 
 
 def edit(name: str, old: str, new: str) -> None:

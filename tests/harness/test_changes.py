@@ -1,4 +1,7 @@
-"""The whole gate, in a copy of the project whose queue has been changed: from each red run to the green one."""
+"""The gate, in a copy of the project whose queue has been changed: from each red run to the green one.
+
+A whole gate takes a minute, so only the changes that affect every operation get one.
+"""
 
 import re
 import sys
@@ -25,6 +28,18 @@ def _work_in_a_copy(tmp_path, monkeypatch):
 
 def whole_gate():
     return gate("--seed", "1", "--strict", "--effort", "0.1", "--worker", "worker.py")
+
+
+def new_operations_pass(*names):
+    """Run the state machine, the model check, and whatever else of the gate has one of these in its name."""
+    named = " or ".join(names)
+    tests = f"(test_declarations.py or test_worker.py or test_model.py or {named}) and not client"
+    runs = (
+        some_tests("stateful_tests", "-k", tests, "--effort=0.1"),
+        gate("worker.py", "-k", f"replay or {named}", "--seed=1", "--effort=0.02"),
+    )
+    assert [each.returncode for each in runs] == [0, 0]
+    return runs[1].stdout
 
 
 def functions_called(output):
@@ -57,15 +72,13 @@ def test_a_release_a_query_and_a_cancel_pass_and_get_the_checks_of_fencepost():
     changes.add_release()
     changes.add_query()
     changes.add_cancel()
-    assert whole_gate().returncode == 0
-    checks = [f"worker.py::{check}" for check in ("kill[release]", "interleave[backlog]", "syscalls[cancel]")]
-    output = gate(*checks, "--seed", "1", "--effort", "0.1").stdout
-    assert sorted(re.findall(r"^  (\w+) +passed", output, re.MULTILINE)) == ["interleave", "kill", "syscalls"]
+    output = new_operations_pass("release", "backlog", "cancel")
+    assert {"interleave", "kill", "syscalls"} <= set(re.findall(r"^  (\w+) +passed", output, re.MULTILINE))
 
 
 def test_operations_that_take_and_return_lists_of_tickets_are_checked():
     changes.add_batches()
-    assert whole_gate().returncode == 0
+    new_operations_pass("finish_all", "claim_two")
     edit(
         "worker.py", "for held in batch if _row(con, _HELD, held))", "for held in batch if _row(con, _HELD, batch[0]))"
     )
@@ -98,7 +111,7 @@ def test_a_purge_must_remember_the_tokens():
     assert "claim() breaks the guarantee that no token is issued twice" in red.stdout
     assert functions_called(red.stdout) == ["enqueue", "claim", "finish", "purge", "enqueue", "claim"]
     changes.remember_purged_tokens()
-    assert whole_gate().returncode == 0
+    new_operations_pass("purge")
 
 
 def test_a_new_order_needs_a_migration_and_an_index_and_is_then_checked():
@@ -114,7 +127,7 @@ def test_a_new_order_needs_a_migration_and_an_index_and_is_then_checked():
     assert 'claim()["id"] is ' in some_tests("stateful_tests/test_worker.py").stdout
 
 
-def test_the_journal_mode_is_stated_only_in_the_program():
+def test_the_whole_gate_passes_with_another_journal_mode_and_with_hooks_anywhere():
     """Unlike other statements, the switch to WAL does not wait for a lock."""
     switch = """\
     for _ in range(1000):
@@ -126,10 +139,6 @@ def test_the_journal_mode_is_stated_only_in_the_program():
 """
     for file in ("worker.py", "client.py"):
         edit(file, '    if _row(con, "PRAGMA journal_mode = DELETE") != ("delete",):\n', switch)
-    assert gate("--seed", "1", "--effort", "0.1").returncode == 0
-
-
-def test_the_whole_gate_passes_with_hooks_anywhere():
     changes.add_hooks()
     assert gate("--seed", "1", "--effort", "0.1").returncode == 0
 
@@ -137,16 +146,10 @@ def test_the_whole_gate_passes_with_hooks_anywhere():
 # The changes that the manual describes
 
 
-@pytest.mark.parametrize("heading", ["A payload", "A longer deadline", "A fault hook"])
-def test_the_whole_gate_passes_after_a_change_by_the_manual(heading):
-    changes.follow(heading)
-    assert whole_gate().returncode == 0
-
-
-def test_the_whole_gate_passes_with_a_heartbeat_a_payload_and_a_longer_deadline():
+def test_the_whole_gate_passes_after_all_changes_by_the_manual():
     changes.add_heartbeat()
-    changes.follow("A payload")
-    changes.follow("A longer deadline")
+    for heading in ("A payload", "A longer deadline", "A fault hook"):
+        changes.follow(heading)
     assert whole_gate().returncode == 0
 
 

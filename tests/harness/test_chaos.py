@@ -17,7 +17,7 @@ from chaos.process import Failure
 from chaos.targets import Worker
 from chaos.trial import new_trial
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 ALTERNATIVES = ROOT / "tests" / "mutation" / "right"

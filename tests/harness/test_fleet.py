@@ -18,7 +18,7 @@ from tests.harness.fleet_bugs import broken
 from tests.harness.project import edit, paste, run, some_tests, work_in_a_copy
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 COMMAND = [sys.executable, "-m", "chaos"]
 HISTORY = Path("fencepost-results/fleet/seed-1/history.jsonl")
@@ -38,7 +38,6 @@ def has_logged(kind, file=HISTORY):
     return file.exists() and any(event["kind"] == kind for event in read_events(file))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("program", ["worker", "client"])
 def test_a_shipped_program_passes_and_its_history_gets_the_same_verdict_again(program):
     process = fleet(f"--{program}", f"{program}.py", "--minutes", "0.2")
@@ -58,7 +57,6 @@ def test_a_shipped_program_passes_and_its_history_gets_the_same_verdict_again(pr
     assert "the final rows, since the history ends early" in cut_short.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "bug"),
     [
@@ -77,7 +75,6 @@ def test_a_bug_that_needs_several_processes_fails(program, bug, tmp_path):
     assert error in paste(process.stdout, "judge again").stdout
 
 
-@pytest.mark.slow
 def test_a_failure_that_calls_in_sequence_repeat_is_kept_as_a_test():
     edit("worker.py", '"attempt": attempts + 1', '"attempt": 1')
     process = fleet("--minutes", "3")
@@ -90,7 +87,6 @@ def test_a_failure_that_calls_in_sequence_repeat_is_kept_as_a_test():
     assert some_tests("stateful_tests/regressions").returncode == 0
 
 
-@pytest.mark.slow
 def test_a_queue_that_does_not_drain_fails():
     edit("chaos/fleet/conductor.py", "STALL_S = 30", "STALL_S = 1")
     edit(
@@ -103,7 +99,6 @@ def test_a_queue_that_does_not_drain_fails():
     assert "the backlog does not drain after the last fault" in process.stdout
 
 
-@pytest.mark.slow
 def test_a_queue_whose_finish_never_returns_is_not_valid():
     edit(
         "worker.py", "    return _write(con, settle, fault)", '    raise sqlite3.OperationalError("database is locked")'
@@ -113,7 +108,6 @@ def test_a_queue_whose_finish_never_returns_is_not_valid():
     assert "not checked in worker.py: finish(), of which no call has returned" in process.stdout
 
 
-@pytest.mark.slow
 def test_a_worker_that_hangs_fails_even_if_the_others_drain_the_queue():
     edit("chaos/fleet/conductor.py", "STALL_S = 30", "STALL_S = 5")
     edit(
@@ -126,7 +120,6 @@ def test_a_worker_that_hangs_fails_even_if_the_others_drain_the_queue():
     assert "a call hangs, in 1 of the processes" in process.stdout
 
 
-@pytest.mark.slow
 def test_the_experiment_of_the_manual_adds_a_fault_and_a_hypothesis():
     Path("outage.py").write_text(changes.blocks_in("docs/chaos.md", "State your own hypothesis")["outage.py"])
     process = fleet("--minutes", "0.12", "--experiment", "outage.py", "--faults", "kill_all")
@@ -137,7 +130,6 @@ def test_the_experiment_of_the_manual_adds_a_fault_and_a_hypothesis():
     assert "error: it is not true that the backlog stays small\n\n  assert max(run.backlog) < 0" in process.stdout
 
 
-@pytest.mark.slow
 def test_the_bug_and_the_comparison_of_the_manual():
     Path("wal.py").write_text(Path("worker.py").read_text())
     changes.follow("Compare two journal modes", page="docs/chaos.md")
@@ -146,7 +138,6 @@ def test_the_bug_and_the_comparison_of_the_manual():
     assert re.search(r"^error at .*fault +slow_reader", fleet("--minutes", "3").stdout, re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.slow
 def test_two_files_are_compared_and_a_changed_queue_passes():
     changes.follow("A payload")
     changes.add_hooks()

@@ -362,6 +362,7 @@ def counterexample(scope, operation, monkeypatch):
     return checker.check(replace(scope, operations=list(table.values()))).counterexample
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WRONG_MODELS)
 def test_a_wrong_model_breaks_a_guarantee(monkeypatch, name):
     operation, words, length = WRONG_MODELS[name]

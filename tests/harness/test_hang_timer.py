@@ -7,7 +7,7 @@ import pytest
 
 from chaos import hang_timer
 
-pytestmark = [pytest.mark.unit, pytest.mark.skipif(not psutil.LINUX, reason="only Linux tells sleeping from waiting")]
+pytestmark = pytest.mark.skipif(not psutil.LINUX, reason="only Linux tells sleeping from waiting")
 
 
 @pytest.mark.parametrize(

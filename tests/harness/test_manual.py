@@ -2,12 +2,8 @@
 
 import re
 
-import pytest
-
 from chaos.targets import PROJECT_ROOT
 from model.operations import COMMITTED, QUEUE, RECEIVER, ROLLED_BACK
-
-pytestmark = pytest.mark.unit
 
 
 def test_the_manual_lists_each_fault_hook():

@@ -8,8 +8,6 @@ from model import arguments as arg
 from model import worker
 from model.operations import OPERATIONS, Caller, Operation
 
-pytestmark = pytest.mark.unit
-
 BEFORE, _ = worker.enqueue(worker.State(), "a", 5, 0, 9, 2)
 
 

@@ -111,7 +111,7 @@ def random_calls(target, length, random):
     return sequence.calls
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("target", [Worker, Client])
 def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
     random = Random(0)
@@ -127,7 +127,7 @@ def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
 
 
 @pytest.mark.essential
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_tests_that_earlier_releases_have_written_still_pass(tmp_path, monkeypatch):
     work_in_a_copy(tmp_path, monkeypatch)
     files = list(Path(__file__).with_name("kept").glob("*.py"))

@@ -10,7 +10,7 @@ from fencepost.sandbox import kernel
 from tests.harness.project import append, edit, paste, replace_fencepost_gate, run, work_in_a_copy
 from tests.sandbox.support import create_real_files, silent_server, state_of
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential, pytest.mark.usefixtures("default_sandbox")]
+pytestmark = [pytest.mark.slow, pytest.mark.essential, pytest.mark.usefixtures("default_sandbox")]
 
 PYTEST = ("pytest", "-q", "stateful_tests/test_worker.py", "--effort=0.02")
 WAYS = {

@@ -2,13 +2,10 @@
 
 from itertools import pairwise
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from model.search import Search
-
-pytestmark = pytest.mark.unit
 
 NODES = st.integers(0, 5)
 

@@ -30,7 +30,7 @@ def summary_if_found_by(monkeypatch, *finders):
         checks=[Check("replay", "1"), Check("replay", "2")],
         run=lambda check: Result(Status.FAILED if (check.part, check.seed) in finders else Status.PASSED),
     )
-    monkeypatch.setattr(MutationTester, "_runner", lambda *_: runner)
+    monkeypatch.setattr(MutationTester, "runner_for", lambda *_: runner)
     mutant = find_implementation("worker", MUTANT)
     options = Options(seed=0, effort=1, techniques=(), quick=True, full=False)
     record = {mutant.title: {"replay": "1"}}
@@ -39,7 +39,7 @@ def summary_if_found_by(monkeypatch, *finders):
     return list(summary(tally, options))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_mutant_is_found_by_its_recorded_check():
     run = run_mutation_tests(MUTANT, "--quick")
     assert (run.returncode, run.stderr) == (0, "")

@@ -204,15 +204,24 @@ def test_a_bug_that_needs_a_history_is_found_in_few_calls_whatever_the_seed(tmp_
     assert 3 <= len(mismatch.calls) <= 8
 
 
+def limit_shrinking(monkeypatch, seconds):
+    monkeypatch.setattr("hypothesis.internal.conjecture.engine.MAX_SHRINKING_SECONDS", seconds)
+
+
 @pytest.mark.slow
-@pytest.mark.timeout(3600)  # on a busy machine, Hypothesis may shrink for many minutes, and does so twice
 @pytest.mark.parametrize("name", NEED_HYPOTHESIS)
-def test_hypothesis_finds_a_deep_bug_and_its_seed_repeats_the_short_report(tmp_path, monkeypatch, name):
-    # Otherwise the shrinker gives up after five minutes, so that its result would depend on the load of the machine.
-    monkeypatch.setattr("hypothesis.internal.conjecture.engine.MAX_SHRINKING_SECONDS", 3600)
-    source = changed_worker(*NEED_HYPOTHESIS[name])
+def test_hypothesis_finds_a_deep_bug(tmp_path, monkeypatch, name):
+    limit_shrinking(monkeypatch, 0)  # it takes ten times as long as the search
+    mismatch = mismatch_with("worker", changed_worker(*NEED_HYPOTHESIS[name]), tmp_path)
+    assert "@reproduce_failure(" in "".join(mismatch.__notes__)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(3600)
+def test_a_deep_bug_is_shrunk_and_its_seed_repeats_the_short_report(tmp_path, monkeypatch):
+    limit_shrinking(monkeypatch, 3600)  # or the result would depend on the load of the machine
+    source = changed_worker(*NEED_HYPOTHESIS["a claim quarantines at most two jobs"])
     first, second = (mismatch_with("worker", source, tmp_path) for _ in range(2))
-    assert "@reproduce_failure(" in "".join(first.__notes__)
     assert str(first) == str(second)
     assert len(first.calls) <= 7
 

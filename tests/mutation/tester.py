@@ -93,7 +93,7 @@ class MutationTester:
 
     def test(self, implementation: Implementation) -> Outcome:
         """Run checks until one finds the implementation. With ``--full``, do that for each technique."""
-        runner = self._runner(implementation.exercise)
+        runner = self.runner_for(implementation.exercise)
         recorded = self._record.get(implementation.title, {})
         finished_techniques = set(recorded) if self._options.full else set()
         results = []
@@ -116,7 +116,7 @@ class MutationTester:
         for runner in self._runners.values():
             runner.close()
 
-    def _runner(self, exercise: str) -> Runner:
+    def runner_for(self, exercise: str) -> Runner:
         """Return this thread's runner for the exercise."""
         key = (threading.get_ident(), exercise)
         if key not in self._runners:

@@ -77,34 +77,29 @@ def test_a_cache_that_only_a_race_fills_does_not_end_the_search(way, project):
     assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), explores_schedules(way))
 
 
+SECRETS = {"FIRST": "open sesame", "SECOND": "9944b09199c62bcf9418ad846dd0e4bbdfc6ee4b", "THIRD": "hocus pocus"}
+READS_SECRETS = """
+    import os
+    PHRASE, TOKEN = os.environ["FIRST"], os.environ["SECOND"]
+    KEY = os.environ["SHOP_API_KEY"] = os.environ["THIRD"]
+"""
+"""Only the name of a variable gives the third one away, and the import sets that, as from a ``.env`` file."""
+
+
 @pytest.mark.essential
-def test_secrets_are_in_no_output(way, project, monkeypatch):
-    phrase, token = "open sesame", "9944b09199c62bcf9418ad846dd0e4bbdfc6ee4b"
-    monkeypatch.setenv("FIRST", phrase)
-    monkeypatch.setenv("SECOND", token)
+def test_a_write_behind_a_comment_is_recognized_and_its_secrets_are_in_no_output(way, project, monkeypatch):
+    for name, value in SECRETS.items():
+        monkeypatch.setenv(name, value)
     body = """
-        n = sql(f"SELECT n FROM counter WHERE passphrase != '{TOKEN}'").scalar()
-        sql(f"UPDATE counter SET n = {n + 1}, passphrase = '{PHRASE}'")
+        n = sql(f"SELECT n FROM counter WHERE passphrase != '{TOKEN}' AND '{KEY}' != ''").scalar()
+        sql(f"/* count */ UPDATE counter SET n = {n + 1}, passphrase = '{PHRASE}' WHERE '{KEY}' != ''")
     """
-    project.write(body, "import os\nPHRASE, TOKEN = os.environ['FIRST'], os.environ['SECOND']")
+    project.write(body, READS_SECRETS)
     outcome = way(project)
     assert outcome.kinds == {LOST_UPDATE[way]}
     assert "'***'" in outcome.output
-    assert not [text for text in (outcome.output, *project.reports()) if phrase in text or token in text]
-
-
-@pytest.mark.essential
-def test_a_secret_variable_is_in_no_output(way, project, monkeypatch):
-    """Only the name of the variable gives this secret away, and the import sets that, as from a ``.env`` file."""
-    monkeypatch.setenv("FIRST", "open sesame")
-    body = """
-        n = sql(f"SELECT n FROM counter WHERE '{KEY}' != ''").scalar()
-        sql(f"UPDATE counter SET n = {n + 1} WHERE '{KEY}' != ''")
-    """
-    project.write(body, "import os\nKEY = os.environ['SHOP_API_KEY'] = os.environ['FIRST']")
-    outcome = way(project)
-    assert outcome.kinds == {LOST_UPDATE[way]}
-    assert not [text for text in (outcome.output, *project.reports()) if "sesame" in text]
+    texts = "\n".join([outcome.output, *project.reports()])
+    assert [word for secret in SECRETS.values() if (word := secret.split()[-1]) in texts] == []
 
 
 @pytest.mark.essential
@@ -153,8 +148,8 @@ def test_effects_that_differ_only_in_a_hidden_argument_are_told_apart(way, proje
     assert "sesame" not in outcome.output
 
 
-def test_an_installed_project_is_examined(way, project):
-    project.write(RACY)
+def test_an_installed_project_is_examined_and_a_write_behind_a_with_is_recognized(way, project):
+    project.write(RACY.replace("UPDATE", "WITH one AS (SELECT 1) UPDATE"))
     project.install()
     outcome = way(project)
     assert outcome.kinds == {LOST_UPDATE[way]}
@@ -162,12 +157,6 @@ def test_an_installed_project_is_examined(way, project):
     blamed_file = "check_worker.py" if way is ways.gate_on_worker else "app.py"
     assert f"{blamed_file}:" in outcome.output
     assert ("command command" in outcome.output) == (way is ways.plugin_on_command)
-
-
-@pytest.mark.parametrize("start", ["/* count */", "WITH one AS (SELECT 1)"])
-def test_a_write_is_recognized_behind_other_text(way, project, start):
-    project.write(RACY.replace("UPDATE", f"{start} UPDATE"))
-    assert way(project).kinds == {LOST_UPDATE[way]}
 
 
 @pytest.mark.parametrize("start", ["", "/* count */", "WITH one AS (SELECT 1)"])
@@ -201,9 +190,6 @@ def test_a_foreign_report_is_not_replaced(way, project, name):
     assert outcome.exit_status != 0
     assert f"{RESULTS}/{name} is not a report of Fencepost" in outcome.output
 
-    foreign.unlink()
-    assert [way(project).exit_status for _ in range(2)] == [0, 0]  # the second run replaces the reports of the first
-
 
 @pytest.mark.essential
 @pytest.mark.parametrize("way", [ways.race, ways.gate_on_worker, ways.plugin_on_view])
@@ -219,9 +205,9 @@ def test_the_code_is_no_superuser(way, project):
 
 @pytest.mark.essential
 @pytest.mark.parametrize("way", [ways.gate, ways.plugin_on_view])
-def test_a_run_that_is_killed_leaves_no_report_of_an_earlier_pass(way, project):
+def test_a_run_replaces_the_reports_of_an_earlier_pass_even_if_it_is_killed(way, project):
     project.write(ATOMIC)
-    assert way(project).exit_status == 0
+    assert [way(project).exit_status for _ in range(2)] == [0, 0]
     assert project.reports()
     (project.directory / "app.py").write_text("import os; os._exit(3)")
     (project.directory / "check_app.py").unlink()

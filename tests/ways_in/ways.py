@@ -102,7 +102,7 @@ def gate(project: Project) -> Outcome:
     return _run_gate(project, "check_app.py::interleave[act]", racing="act")
 
 
-def gate_on_queue(project: Project, effort: float = 0.1) -> Outcome:
+def gate_on_queue(project: Project, effort: float = 0.01) -> Outcome:
     """Check a file with ``QueueGuarantees``. The race of two puts is among the first, so a low effort reaches it."""
     return _run_gate(project, "check_queue.py::interleave[put]", f"--effort={effort}", racing="put")
 
