@@ -11,8 +11,6 @@ from fencepost.web.adapters import stacks, tasks
 from fencepost.web.adapters.tasks import commands
 from fencepost.web.adapters.tasks.registry import QUEUES
 
-pytestmark = pytest.mark.unit
-
 
 def test_the_kinds_of_a_worker_are_of_its_family():
     """Otherwise, the key of an accepted finding would depend on where the fault has struck."""

@@ -1,5 +1,6 @@
 """The documentation shows what its commands really print. ``python -m tests.test_docs`` updates the pages."""
 
+import functools
 import os
 import pkgutil
 import re
@@ -18,8 +19,6 @@ from tests.progress import PROGRESS_LINE
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", "examples/fastapi.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
-FIRST_PAGES = ["docs/check-files.md", "docs/race.md", "docs/web.md"]
-"""A new user starts with these, so they are checked even without the slow tests."""
 PAGES_WITHOUT_COMMANDS = [
     "ARCHITECTURE.md",
     "CHANGELOG.md",
@@ -123,12 +122,9 @@ def anchor_of(heading):
 PAGES_WITH_COMMANDS = [page for page in PAGES if "```console" in (ROOT / page).read_text()]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(
-    "page",
-    [page if page in FIRST_PAGES else pytest.param(page, marks=pytest.mark.slow) for page in PAGES_WITH_COMMANDS],
-)
+@pytest.mark.parametrize("page", PAGES_WITH_COMMANDS)
 def test_commands_print_what_the_page_shows(page, tmp_path):
     text = (ROOT / page).read_text()
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
@@ -162,6 +158,7 @@ def test_relative_links_point_to_existing_files_and_headings(page):
             assert link["anchor"] in anchors(target), link[0]
 
 
+@functools.cache
 def anchors(path):
     text = CODE_BLOCK.sub(r"\g<introduction>", path.read_text())
     return set(map(anchor_of, HEADING.findall(text)))

@@ -73,6 +73,7 @@ def test_an_invariant_can_be_such_a_function():
     assert not takes_arguments(defined("def f() -> Optional[bool]: pass"))
 
 
+@pytest.mark.slow
 def test_the_gate_generates_values_of_such_a_type(tmp_path):
     operation = """
 import typing

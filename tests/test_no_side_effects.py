@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 SCRIPT = Path(__file__).with_name("no_side_effects.py")
 

@@ -8,8 +8,6 @@ import pytest
 
 from fencepost.base.call_sites import current_frames
 
-pytestmark = pytest.mark.unit
-
 
 def test_the_frames_do_not_keep_local_variables_alive():
     """A cursor that outlives its function can keep a statement in progress, and make the next COMMIT fail."""
@@ -59,7 +57,7 @@ for walk in (lambda: [site.function for site in call_stack(frame)],
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_thread_may_return_during_any_garbage_collection_while_its_stack_is_read(tmp_path):
     """This runs in a process of its own, because a failure corrupts memory."""
     script = tmp_path / "walk.py"

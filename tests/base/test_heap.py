@@ -7,12 +7,8 @@ import os
 import posix
 from os import listdir as alias
 
-import pytest
-
 from fencepost.base.heap import patch_all_modules
 from tests.web.replays import in_replay
-
-pytestmark = pytest.mark.unit
 
 
 def test_each_global_is_patched_except_in_the_modules_that_the_import_system_uses():

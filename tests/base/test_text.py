@@ -12,8 +12,6 @@ from hypothesis import strategies as st
 from fencepost.base import text
 from fencepost.schedules.executions import Inconclusive
 
-pytestmark = pytest.mark.unit
-
 DANGEROUS_FRAGMENTS = ["::", "error", "\n", "\r", " ", "\x1b[31m", "##[", "`", "\u202e"]
 HOSTILE = st.lists(st.sampled_from(DANGEROUS_FRAGMENTS) | st.text()).map("".join)
 

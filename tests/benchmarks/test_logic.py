@@ -13,8 +13,6 @@ from benchmarks.tables import Figure, Table
 from benchmarks.workloads.explorers import Exploration
 from benchmarks.workloads.race_programs import PROGRAMS
 
-pytestmark = pytest.mark.unit
-
 BUGGY = "read, add, write"
 CORRECT = "the same with FOR UPDATE"
 

@@ -27,19 +27,19 @@ unlock:
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_format_of_a_saved_baseline_does_not_change(tmp_path):
     run_check(write_check_file(tmp_path, CHECK_FILE), Check("answers", "all"), RunSettings(keep=True))
     assert (tmp_path / "mine.answers.txt").read_text() == SAVED
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_baseline_may_have_a_bom_and_the_line_ends_of_windows(tmp_path):
     (tmp_path / "mine.answers.txt").write_text(SAVED, encoding="utf-8-sig", newline="\r\n")
     assert run_check(write_check_file(tmp_path, CHECK_FILE), Check("answers", "all")).status is Status.PASSED
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_baseline_in_another_encoding_is_named(tmp_path):
     (tmp_path / "mine.answers.txt").write_text(SAVED, encoding="utf-16")
     result = run_check(write_check_file(tmp_path, CHECK_FILE), Check("answers", "all"))

@@ -9,7 +9,7 @@ from tests.check_files import REDIS_LIST
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 START_OF_TAKE = "    row ="
 
@@ -24,7 +24,6 @@ def inbox_with(*statements):
     return INBOX.read_text().replace(START_OF_TAKE, "".join(lines) + START_OF_TAKE)
 
 
-@pytest.mark.slow
 def test_each_operation_is_compared_with_the_first_file(tmp_path):
     (tmp_path / "slow.py").write_text(inbox_with("__import__('time').sleep(0.01)"))
     process = bench(tmp_path, INBOX, "slow.py")
@@ -36,7 +35,6 @@ def test_each_operation_is_compared_with_the_first_file(tmp_path):
     assert ratio == pytest.approx(slow_us / fast_us, rel=0.1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("guarantee", "synchronous", "status_without_option"), [("atomic", 3, 2), ("durable", 0, 0)])
 def test_durable_pins_the_pragmas_unless_the_file_guarantees_durability(
     tmp_path, guarantee, synchronous, status_without_option
@@ -52,7 +50,6 @@ def test_durable_pins_the_pragmas_unless_the_file_guarantees_durability(
     assert bench(tmp_path, "mine.py").returncode == status_without_option
 
 
-@pytest.mark.slow
 def test_a_file_that_violates_its_model_is_not_measured(tmp_path):
     (tmp_path / "wrong.py").write_text(INBOX.read_text().replace("return row is not None", "return 7"))
     process = bench(tmp_path, "wrong.py")
@@ -60,13 +57,11 @@ def test_a_file_that_violates_its_model_is_not_measured(tmp_path):
     assert re.fullmatch(f"{problem}; run `fencepost gate` on the file for details", error_message(process))
 
 
-@pytest.mark.slow
 def test_a_file_that_takes_longer_to_import_than_a_turn_is_measured(tmp_path):
     (tmp_path / "slow.py").write_text(f"{INBOX.read_text()}\n__import__('time').sleep({TURN_S})\n")
     assert re.search(r"^take \(n=", bench(tmp_path, "slow.py").stdout, re.MULTILINE)
 
 
-@pytest.mark.slow
 def test_a_file_on_a_server_is_measured_with_a_warning_that_the_server_is_temporary(tmp_path):
     (tmp_path / "mine.py").write_text(REDIS_LIST)
     process = bench(tmp_path, "mine.py")

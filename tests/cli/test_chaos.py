@@ -19,7 +19,7 @@ from fencepost.sandbox.policy import Policy
 from tests.cli.helpers import INBOX, fencepost, start_interruptible
 from tests.storage.guard.support import NOTES
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 
 def chaos(directory, *arguments):
@@ -76,7 +76,6 @@ def test_an_unknown_technique_is_refused_with_the_available_ones(tmp_path):
     assert process.stdout.startswith(f"error: unknown technique `flood` (available for {INBOX}: crowd, kill")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("option", "value"), [("--results", "file"), ("--cluster", "nowhere")])
 def test_an_unusable_option_is_refused_before_the_campaign(tmp_path, option, value):
     (tmp_path / "file").touch()
@@ -89,7 +88,6 @@ def test_the_duration_must_be_positive(tmp_path):
     assert chaos(tmp_path, INBOX, "--minutes", 0).stderr.endswith("must be a finite number greater than 0\n")
 
 
-@pytest.mark.slow
 def test_an_interrupt_leaves_no_process(tmp_path):
     with start_interruptible(tmp_path, "chaos", INBOX, "--minutes", 5) as process:
         assert process.stdout.readline().startswith("running checks for 5 minutes")

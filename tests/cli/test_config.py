@@ -10,8 +10,6 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.cli.config import load_config
 
-pytestmark = pytest.mark.unit
-
 ARGUMENTS = {"--seed": ArgumentParser().add_argument("--seed", type=int)}
 
 

@@ -28,7 +28,7 @@ def test_threads_are_suggested_only_if_the_handle_allows_them(tmp_path):
     assert "THREADS" not in explore(tmp_path, INBOX.read_text()).stdout
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_violated_invariant_is_reported_with_the_shortest_call_sequence(tmp_path):
     empty = "    empty = State()\n"
     invariants = '    invariants = {"at most 5": lambda before, call, after, result: after.total <= 5}\n'
@@ -37,7 +37,7 @@ def test_a_violated_invariant_is_reported_with_the_shortest_call_sequence(tmp_pa
     assert process.stdout == "the model violates its invariant 'at most 5' after take('a', 1), take('b', 5)\n"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_exception_in_the_model_is_reported_at_its_line(tmp_path):
     source = f"{INBOX.read_text()}\ntype(MODEL).take = lambda *_: 1 / 0\n"
     line = source.count("\n")
@@ -57,7 +57,7 @@ def test_only_a_replay_that_passed_counts_as_a_match(status, heading):
     assert best_variant_lines((), Result(status, "the reason")) == [heading, "    the reason"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_empty_file_is_rejected(tmp_path):
     assert explore(tmp_path, "").returncode == 2
 

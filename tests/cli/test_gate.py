@@ -64,7 +64,6 @@ def headlines(verdict):
     return {failure["test"]: failure["headline"] for failure in verdict["failures"]}
 
 
-@pytest.mark.smoke
 def test_a_correct_target_is_valid(tmp_path):
     process = fencepost(tmp_path, "gate", INBOX, "-k", "replay or kill")
     assert (process.returncode, process.stderr) == (0, "")
@@ -87,7 +86,6 @@ def test_a_broken_target_is_invalid_and_its_reproducer_shows_the_bug(tmp_path, b
     assert "wrong.py" in result_file(tmp_path, "report.html")
 
 
-@pytest.mark.smoke
 def test_v_prints_the_reproducer_and_keeps_the_verdict_last(tmp_path, broken_inbox):
     output = gate(tmp_path, f"{broken_inbox}::replay[2-of-12]", "-v").stdout
     assert "\n    import sqlite3\n" in output
@@ -138,7 +136,7 @@ def test_an_operation_that_no_scenario_reaches_is_a_gap(tmp_path):
     assert gap.startswith("mine.py: no scenario reaches clear();")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_keep_saves_the_return_values_next_to_the_file(tmp_path):
     (tmp_path / "mine.py").write_text(WITHOUT_MODEL)
     assert gate(tmp_path, "mine.py::answers", "--keep").returncode == 0
@@ -211,7 +209,7 @@ def test_replay_repeats_the_failures_until_they_are_fixed(tmp_path, broken_inbox
     assert fencepost(tmp_path, "replay").stdout == "nothing to replay: no check failed in the previous run\n"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_replay_does_not_pass_after_a_run_that_checked_nothing(tmp_path):
     (tmp_path / "empty.py").touch()
     gate(tmp_path, "empty.py")
@@ -220,7 +218,7 @@ def test_replay_does_not_pass_after_a_run_that_checked_nothing(tmp_path):
     assert "no check failed in the previous run, but its verdict was `unknown`" in process.stdout
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_replay_needs_a_report(tmp_path):
     assert fencepost(tmp_path, "replay", "nowhere").returncode == 2
 

@@ -5,7 +5,7 @@ import pytest
 from tests.cli.errors import error_message
 from tests.cli.helpers import fencepost
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 # In these histories, "{}" stands for the result of the last call.
 LOG = """\
@@ -105,7 +105,6 @@ def test_a_counterexample_shows_the_times_and_the_outcome_of_each_call(tmp_path)
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("history", "options", "message"),
     [

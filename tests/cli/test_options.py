@@ -5,7 +5,7 @@ import pytest
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost, gate, written
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(

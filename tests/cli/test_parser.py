@@ -7,7 +7,7 @@ import pytest
 from fencepost.cli.parser import COMMANDS, parse_command_line
 from tests.cli.helpers import fencepost
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("option", ["--seed", "--sed", "--efort"])

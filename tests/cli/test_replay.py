@@ -11,8 +11,6 @@ from fencepost.cli import replay
 from fencepost.gate.report.directory import VERDICT_FILE, claim_results_directory
 from fencepost.gate.report.verdict_json import read_previous_run
 
-pytestmark = pytest.mark.unit
-
 REPORT = {"verdict": "invalid", "seed": 3, "effort": 1, "strict": False, "failed": ["mine.py::kill[add]"]}
 
 

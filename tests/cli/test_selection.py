@@ -36,7 +36,7 @@ def rerun_first_failure(directory):
     return fencepost(directory, *arguments)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
     process = gate(tmp_path, f"{INBOX}::kill[taken]")
     assert process.returncode == 2
@@ -60,17 +60,18 @@ def test_an_unknown_verdict_has_a_reason(keywords, reason, tmp_path):
 def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):
     target = tmp_path / "wrong.py"
     target.write_text(INBOX.read_text() + 'POWER_CUT = "nothing"\n' + TAKE_THAT_IGNORES_A_FAILED_COMMIT)
-    pins = gate(tmp_path, target.name, *QUICK, "--pin").stdout.partition("verdict: invalid\n")[2]
+    options = (*QUICK, "-k", "blocked or replay")
+    pins = gate(tmp_path, target.name, *options, "--pin").stdout.partition("verdict: invalid\n")[2]
     assert '"wrong.py::blocked" = ' in pins
 
     (tmp_path / "pyproject.toml").write_text(f'[tool.fencepost]\nfiles = ["{target.name}"]\n{pins}')
-    process = gate(tmp_path, *QUICK)
+    process = gate(tmp_path, *options)
     assert re.search(r"^  blocked +known failure ", process.stdout, re.MULTILINE)
     assert re.search(r"^known\[", process.stdout, re.MULTILINE)
     assert process.returncode == 0
 
     target.write_text(INBOX.read_text())
-    process = gate(tmp_path, *QUICK)
+    process = gate(tmp_path, *QUICK)  # after a selection, nothing counts as fixed
     assert "wrong.py::blocked passed unexpectedly; remove it from [tool.fencepost.known]" in process.stdout
     assert process.returncode == 1
 

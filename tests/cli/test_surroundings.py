@@ -12,13 +12,12 @@ import pytest
 from tests.check_files import RACY, REDIS_LIST
 from tests.cli.helpers import COMMAND, environment, gate, result_file, run, written
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 HOSTILE = "r\xf6d \x1b[31m\n```\n# A heading\n::error::a command ##[error]another"
 IN_A_NAMESPACE = ["unshare", "--map-root-user", "--mount", "sh", "-c"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -39,7 +38,6 @@ def test_text_from_the_code_under_test_stays_text(text, tmp_path):
     assert r"| a\|b.py |" in summary
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("signal_number", [signal.SIGTERM, signal.SIGINT])
 @pytest.mark.parametrize("where", ["{wait}", "def stall(con): {wait}"], ids=["in the import", "in a call"])
 def test_a_signal_writes_the_report_and_cleans_up(where, signal_number, tmp_path):
@@ -61,7 +59,6 @@ def test_a_signal_writes_the_report_and_cleans_up(where, signal_number, tmp_path
     assert os.path.exists(directory) != is_scratch_directory
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mounts", [["/dev/shm"], ["/dev/shm", "/var/tmp"]])  # noqa: S108
 def test_a_noexec_mount_does_not_stop_redis(mounts, tmp_path):
     if run(tmp_path, *IN_A_NAMESPACE, "true").returncode:

@@ -111,14 +111,14 @@ def test_a_constant_called_todo_is_no_place_to_fill_in(tmp_path):
     assert read_source(path).placeholder_lines == []
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_a_queue_needs_no_name(tmp_path):
     assert error_message(fencepost(tmp_path, "try")).startswith("MODULE[:CLASS] is missing")
     assert fencepost(tmp_path, "try", "--queue").returncode == 0
     assert (tmp_path / "check_queue.py").read_text() == queue_template(Subject())
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 @pytest.mark.parametrize("flags", [[], ["--queue"]], ids=["store", "queue"])
 def test_nothing_is_imported_for_an_unfinished_template(tmp_path, flags):

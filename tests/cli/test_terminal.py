@@ -13,7 +13,7 @@ import pytest
 from tests.check_files import RACY
 from tests.cli.helpers import COMMAND, INBOX, environment, gate, run, written
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 GATE = [*COMMAND, "gate", "-n1", "--seed", "1"]
 FAILING_CHECK = "racy.py::interleave[short]"

@@ -6,8 +6,6 @@ import pytest
 
 from fencepost.deployment import failpoints
 
-pytestmark = pytest.mark.unit
-
 
 @dataclass
 class Task:

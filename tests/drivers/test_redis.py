@@ -2,12 +2,8 @@
 
 import socket
 
-import pytest
-
 from fencepost.drivers.redis import intercept_packets
 from fencepost.drivers.resp import encode_commands
-
-pytestmark = pytest.mark.unit
 
 
 def test_the_patch_leaves_the_class_as_it_was():

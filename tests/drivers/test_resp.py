@@ -6,8 +6,6 @@ from hypothesis import strategies as st
 
 from fencepost.drivers.resp import data_commands, encode_commands, split_commands
 
-pytestmark = pytest.mark.unit
-
 WORDS = st.binary() | st.sampled_from([b"\r\n", b"*1\r\n$4\r\nPING\r\n", b"$"])
 PIPELINES = st.lists(st.lists(WORDS, min_size=1, max_size=4), max_size=4)
 

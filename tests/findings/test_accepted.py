@@ -4,8 +4,6 @@ import pytest
 
 from fencepost.findings.accepted import FILE_NAME, parse, read_accepted, render
 
-pytestmark = pytest.mark.unit
-
 ENTRY = """\
 [[gate]]
 place = "shop.py::buy"

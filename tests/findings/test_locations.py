@@ -5,8 +5,6 @@ import pytest
 from fencepost.base.call_sites import CallSite
 from fencepost.findings.locations import Locator
 
-pytestmark = pytest.mark.unit
-
 CHECK_FILE = CallSite("/project/check_shop.py", 5, "buy")
 VIEW = CallSite("/project/views.py", 20, "checkout")
 MODEL = CallSite("/project/models.py", 30, "Order.save.<locals>.write")

@@ -4,8 +4,6 @@ import pytest
 
 from fencepost.findings.sql_text import abbreviated, outline, shown
 
-pytestmark = pytest.mark.unit
-
 COLUMNS = '"card"."id", "card"."code", "card"."owner_id", "card"."used"'
 
 

@@ -309,24 +309,10 @@ CASES = {
     "cli-judge": cli_judge,
 }
 NEED_STRACE = {"sqlite-right", "sqlite-disk", "files-right", "files-calls", "files-disk"}
-SLOW = {
-    "async-cancel",
-    "cli-collect",
-    "exercise-right",
-    "postgres-async",
-    "postgres-right",
-    "redis-interrupt",
-    "redis-right",
-    "sqlite-blocked",
-    "sqlite-no_model",
-    "sqlite-replay",
-}
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    "case", [pytest.param(case, marks=pytest.mark.slow) if case in SLOW else case for case in CASES]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("case", CASES)
 def test_golden(case, tmp_path):
     if case in NEED_STRACE and not shutil.which("strace"):
         pytest.skip("strace is not installed")

@@ -8,7 +8,7 @@ import pytest
 from tests.golden.support import HERE, RECORD
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_list_of_patches_is_current(tmp_path):
     actual = subprocess.check_output([sys.executable, HERE / "list_patches.py", tmp_path], text=True)  # noqa: S603 - our own program
     file = HERE / "expected" / "patches.txt"

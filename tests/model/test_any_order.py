@@ -5,8 +5,6 @@ import pytest
 from fencepost.model.comparison import AnyOrder, Wildcard, same_result
 from fencepost.model.generated import differing_orders, generated_places, masked
 
-pytestmark = pytest.mark.unit
-
 SOME_STR = Wildcard("str")
 
 

@@ -7,8 +7,6 @@ from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.queries import steps
 from tests.model.counter import Counter
 
-pytestmark = pytest.mark.unit
-
 
 def test_the_operations_are_the_public_methods_that_a_subclass_adds():
     class Larger(Counter):

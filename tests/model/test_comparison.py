@@ -1,10 +1,6 @@
 """When an actual result matches an expected one."""
 
-import pytest
-
 from fencepost.model.comparison import Wildcard, same_result
-
-pytestmark = pytest.mark.unit
 
 
 def test_equal_results_of_different_types_differ():

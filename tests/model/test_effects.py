@@ -8,8 +8,6 @@ from fencepost.findings.kinds import Kind
 from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import Attempt, EffectRules
 
-pytestmark = pytest.mark.unit
-
 
 def send(text, key=""):
     return EffectCall("send", (("text", repr(text)),), key)

@@ -7,8 +7,6 @@ from fencepost.model.explore import InvariantViolated, StateSpace, TooManyStates
 from fencepost.model.history import Operation, in_sequence
 from tests.model.counter import ADD, READ, TWICE, Counter, Dice
 
-pytestmark = pytest.mark.unit
-
 
 def test_every_state_is_reached_by_a_shortest_prefix():
     space = StateSpace(Counter())

@@ -6,8 +6,6 @@ from fencepost.model.comparison import Wildcard
 from fencepost.model.generated import generated_places, masked
 from fencepost.model.instances import Instance
 
-pytestmark = pytest.mark.unit
-
 TEXT = Wildcard("str")
 
 

@@ -8,8 +8,6 @@ import pytest
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
 from tests.model.counter import READ
 
-pytestmark = pytest.mark.unit
-
 
 def reads_by(*clients):
     return [Operation(READ, 0, client) for client in clients]

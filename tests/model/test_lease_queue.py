@@ -1,8 +1,4 @@
-import pytest
-
 from fencepost import LeaseQueue, Ticket
-
-pytestmark = pytest.mark.unit
 
 
 def test_a_subclass_can_ask_which_job_a_ticket_holds():

@@ -21,8 +21,6 @@ from fencepost.model.queries import steps
 from fencepost.model.registers import FAILED, Register
 from tests.model.counter import ADD, READ, TWICE, Counter, Dice
 
-pytestmark = pytest.mark.unit
-
 REGISTER = Register()
 
 MAX_LENGTH_WITH_LOST_RESULTS = 20

@@ -15,8 +15,6 @@ from fencepost.model.queues.triggers import KnownBreach
 from fencepost.model.stated import StatedGuarantee
 from tests.model.test_queue_judge import HELD, PATIENCE, judge_of, operations
 
-pytestmark = pytest.mark.unit
-
 NEXT = Call("next")
 
 

@@ -2,15 +2,11 @@
 
 from random import Random
 
-import pytest
-
 from fencepost import Call, Model
 from fencepost.model.base import LOCKED
 from fencepost.model.history import INDETERMINATE, Operation, next_time, overlapping
 from fencepost.model.linearizability import final_states
 from fencepost.model.orders import orders_of
-
-pytestmark = pytest.mark.unit
 
 STATES = range(3)
 

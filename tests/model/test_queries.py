@@ -7,8 +7,6 @@ import pytest
 from fencepost.model.queries import allowed_calls, allowed_in_any_order
 from tests.model.counter import ADD, READ, Counter
 
-pytestmark = pytest.mark.unit
-
 
 class Limited(Counter):
     limit = 1

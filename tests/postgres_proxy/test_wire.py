@@ -24,8 +24,6 @@ from fencepost.postgres_proxy.wire import (
     encode_messages,
 )
 
-pytestmark = pytest.mark.unit
-
 quick = settings(max_examples=100, deadline=None, database=None)
 small_messages = st.builds(WireMessage, st.sampled_from(FromClient), st.binary(max_size=30))
 large_messages = st.integers(2**16 - 10, 2**18).map(lambda size: WireMessage(FromClient.COPY_DATA, b"Q" * size))

@@ -7,8 +7,6 @@ import pytest
 
 from fencepost.program.clocks import evaluate_time_function
 
-pytestmark = pytest.mark.unit
-
 NOW = datetime(2030, 1, 1, 0, 0, 0, 250_000, tzinfo=UTC)
 
 

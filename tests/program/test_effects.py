@@ -6,12 +6,8 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor, wait
 
-import pytest
-
 from fencepost.base.patching.builtins import audit_hook
 from fencepost.program.effects import stub_effects, watch_effects
-
-pytestmark = pytest.mark.unit
 
 
 def test_closures_methods_and_coroutines_are_stubbed():

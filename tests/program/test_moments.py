@@ -4,12 +4,8 @@ import gc
 import threading
 import weakref
 
-import pytest
-
 from fencepost.program.moments import at_moment, nth_return
 from fencepost.program.signals import interrupted
-
-pytestmark = pytest.mark.unit
 
 
 class Cycle:

@@ -7,8 +7,6 @@ import pytest
 
 from fencepost import before_statement, killed, while_read, while_written
 
-pytestmark = pytest.mark.unit
-
 
 def insert_two_rows():
     with contextlib.closing(sqlite3.connect("queue.db", isolation_level=None)) as connection:

@@ -8,8 +8,6 @@ from fencepost.base.host import idle
 from fencepost.program.event_loops import delay_results
 from fencepost.program.tasks import cancelled, meanwhile
 
-pytestmark = pytest.mark.unit
-
 
 def waiting_twice(events):
     async def call():

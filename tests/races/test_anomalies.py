@@ -18,6 +18,8 @@ import fencepost
 from fencepost import Refusal
 from tests.races.clients import Client, postgres_clients
 
+pytestmark = pytest.mark.slow
+
 SEED = """
 CREATE TABLE account (id int PRIMARY KEY, balance int);
 CREATE TABLE member (id serial PRIMARY KEY, email text UNIQUE, nick text);

@@ -9,8 +9,6 @@ import pytest
 import fencepost
 from fencepost.races.pins import format_schedule, parse_schedule
 
-pytestmark = pytest.mark.unit
-
 
 def actor():
     return True

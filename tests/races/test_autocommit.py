@@ -6,6 +6,8 @@ import pytest
 import fencepost
 from tests.races.clients import postgres_clients
 
+pytestmark = pytest.mark.slow
+
 ADD_TAG = "INSERT INTO tag SELECT 'red' WHERE NOT EXISTS (SELECT FROM tag)"
 SCHEMA = f"""
 CREATE TABLE tag (name text);

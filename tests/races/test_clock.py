@@ -7,6 +7,8 @@ import pytest
 import fencepost
 from tests.races.clients import postgres_clients
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = """
 CREATE TABLE event (id int, created timestamptz DEFAULT now());
 CREATE TABLE sync AS SELECT timestamptz '2000-01-01' AS since, 0 AS exported;

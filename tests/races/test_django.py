@@ -11,7 +11,7 @@ import pytest
 
 from fencepost.storage.postgres.server import _shared_cluster
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 PROJECT = Path(__file__).with_name("django_project")
 USER = "django_user"
@@ -60,7 +60,6 @@ def assert_passes(databases, selection, **variables):
     assert process.returncode == 0, process.stdout + process.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.essential
 def test_psycopg2_and_the_refusals(postgres):
     databases = {"default": postgres, "other": postgres | {"NAME": "other"}}
@@ -84,7 +83,6 @@ def test_sqlite(tmp_path):
     assert not (tmp_path / "real.db").exists()
 
 
-@pytest.mark.slow
 @pytest.mark.essential
 def test_outside_of_a_test_even_a_name_with_the_prefix_is_refused(postgres):
     process = run_python({"default": postgres | {"NAME": "test_shop"}}, "-c", RACE_WITHOUT_A_TEST)

@@ -22,6 +22,8 @@ from fencepost.races.reports import NoFailure
 from fencepost.schedules.executions import Action, Gap, Request
 from fencepost.schedules.search import Coverage
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("gap", [None, *Gap])
 @pytest.mark.parametrize("is_exhausted", [True, False])

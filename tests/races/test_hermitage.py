@@ -14,7 +14,7 @@ import pytest
 import fencepost
 from tests.races.clients import postgres_clients
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 PAGE = Path(__file__).parents[2] / "benchmarks" / "README.md"
 

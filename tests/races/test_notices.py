@@ -4,7 +4,7 @@ import pytest
 
 from tests.races.suites import run_pytest
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 TESTS = """
 import contextlib

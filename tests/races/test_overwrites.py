@@ -10,6 +10,8 @@ import pytest
 import fencepost
 from tests.races.clients import sqlite_clients
 
+pytestmark = pytest.mark.slow
+
 SEED = """
 CREATE TABLE member (id INTEGER PRIMARY KEY, name TEXT UNIQUE, Note TEXT);
 INSERT INTO member VALUES (1, 'ann', ''), (2, 'bob', '');

@@ -154,7 +154,7 @@ def test_a_service_is_not_taken_for_the_default_server(monkeypatch, tmp_path):
         pass
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_fork_that_exits_leaves_the_database_and_the_server_alone():
     process = subprocess.run([sys.executable, "-c", USE_AFTER_A_FORK], capture_output=True, text=True, check=False)  # noqa: S603
     assert process.returncode == 0, process.stderr
@@ -165,7 +165,7 @@ def test_mysql_is_refused(tmp_path):
         pass
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_the_server_ends_with_the_process(is_killed):
     command = [sys.executable, "-c", PRINT_THE_SERVER]
@@ -179,7 +179,6 @@ def test_the_server_ends_with_the_process(is_killed):
     assert is_killed or not Path(directory).exists()  # otherwise the next start deletes it
 
 
-@pytest.mark.smoke
 def test_the_fixture_works_under_xdist(tmp_path):
     (tmp_path / "test_mine.py").write_text(TESTS_WITH_THE_FIXTURE)
     command = [sys.executable, "-m", "pytest", "-p", "_fencepost_pytest", "-p", "xdist.plugin", "-n2"]

@@ -22,6 +22,8 @@ from fencepost.findings.kinds import Kind
 from fencepost.schedules.executions import Execution
 from tests.races.clients import sqlite_clients
 
+pytestmark = pytest.mark.slow
+
 SEED = """
 CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER, note TEXT);
 CREATE TABLE purchase (id INTEGER PRIMARY KEY, who TEXT, note TEXT);
@@ -476,7 +478,6 @@ def lines_of(db):
     return json.loads(db.value("SELECT note FROM account WHERE id = 1") or "{}")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("prefix", ["li_", "", "-"])
 def test_random_keys_are_values(clients, prefix):
     random = Random(0)
@@ -498,7 +499,6 @@ def test_random_keys_are_values(clients, prefix):
     assert found(clients, add).anomaly == "lost update (P4)"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("columns", ["note, who", "who", "note"])
 def test_a_list_that_is_sorted_by_random_values_is_compared_without_its_order(clients, columns):
     random = Random(0)

@@ -8,6 +8,8 @@ import pytest
 import fencepost
 from tests.races.clients import sqlite_clients
 
+pytestmark = pytest.mark.slow
+
 SEED = """
 CREATE TABLE account (name TEXT PRIMARY KEY, balance INTEGER);
 CREATE TABLE seat (number INTEGER PRIMARY KEY, who TEXT);

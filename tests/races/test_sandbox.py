@@ -38,7 +38,7 @@ from fencepost.sandbox.policy import Policy
 # ruff: noqa: PLW0108 - a lambda gives the refusal a line to name
 # ruff: noqa: S603, S607 - the commands are constants
 
-pytestmark = [pytest.mark.essential, pytest.mark.usefixtures("default_sandbox")]
+pytestmark = [pytest.mark.slow, pytest.mark.essential, pytest.mark.usefixtures("default_sandbox")]
 
 ACCOUNT = "CREATE TABLE account (balance); INSERT INTO account VALUES (100)"
 PAY = "UPDATE account SET balance = balance + 5"
@@ -460,7 +460,6 @@ def test_race(tmp_path, monkeypatch):
 """
 
 
-@pytest.mark.integration
 def test_a_project_and_a_home_in_the_temporary_directory_are_real(tmp_path):
     project, home = tmp_path / "tmp/project", tmp_path / "tmp/home"
     (project / "uploads").mkdir(parents=True)
@@ -492,7 +491,6 @@ def test_race(tmp_path):
 """
 
 
-@pytest.mark.integration
 def test_the_output_of_pytest_may_go_to_a_real_file(tmp_path):
     (tmp_path / "pyproject.toml").touch()
     (tmp_path / "test_it.py").write_text(PRINTING)
@@ -503,7 +501,6 @@ def test_the_output_of_pytest_may_go_to_a_real_file(tmp_path):
     assert (done.returncode, "an actor speaks" in (tmp_path / "output").read_text()) == (0, True)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("driver", [psycopg, psycopg2], ids=["psycopg", "psycopg2"])
 def test_another_database_of_the_server_is_refused(fencepost_postgres, driver):
     def query(**options):

@@ -87,7 +87,7 @@ def test_the_last_cleanup_is_not_interrupted(seen_by_handler):
     assert len(seen_by_handler) == 1
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_killed_race_leaves_a_backup_that_the_next_one_names(path):
     path.chmod(0o600)
     assert exit_status(path, signal.SIGKILL) == -signal.SIGKILL

@@ -13,6 +13,8 @@ import time_machine
 import fencepost
 from tests.races.clients import postgres_clients, sqlite_clients
 
+pytestmark = pytest.mark.slow
+
 
 class Format(NamedTuple):
     write: Callable[[float], object]
@@ -93,7 +95,6 @@ def found(clients, *handlers, **options):
     return raised.value
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("remaining", [None, -30, 30], ids=["new", "expired", "running"])
 @pytest.mark.parametrize("form", FORMATS.values(), ids=FORMATS)
 def test_an_extension_is_lost_or_repeated(clients, clock, form, remaining):
@@ -208,7 +209,6 @@ SERVER_CLOCKS = {
 }
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("column_type", SERVER_CLOCKS)
 def test_the_clock_of_the_server(fencepost_postgres, column_type):
     now, term = SERVER_CLOCKS[column_type]

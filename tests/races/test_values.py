@@ -14,8 +14,6 @@ import werkzeug.utils
 
 from fencepost.races.values import Leaf, error_text, leaves_of, raised_text
 
-pytestmark = pytest.mark.unit
-
 
 @dataclass(slots=True)
 class Receipt:

@@ -2,8 +2,6 @@ import pytest
 
 from fencepost.races.volatility import Mask, Place, Sample, Volatility, anonymous
 
-pytestmark = pytest.mark.unit
-
 
 def test_a_clock_that_ticks_within_an_execution_is_still_a_time():
     place = Place("purchase", "epoch")

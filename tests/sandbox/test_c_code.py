@@ -11,7 +11,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.sandbox import c_code
 from fencepost.sandbox.policy import Policy
 
-pytestmark = [pytest.mark.unit, pytest.mark.essential]
+pytestmark = pytest.mark.essential
 
 LIBC = ctypes.CDLL(None)
 

@@ -18,7 +18,7 @@ from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
 from tests.sandbox.support import create_real_files, state_of
 
-pytestmark = [pytest.mark.unit, pytest.mark.essential]
+pytestmark = pytest.mark.essential
 
 
 @pytest.fixture

@@ -13,8 +13,6 @@ from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
 from fencepost.storage.guard.addresses import ServerURL
 
-pytestmark = pytest.mark.unit
-
 
 def test_a_permit_reaches_another_process_unchanged():
     policy = Policy.of("[::1]:80, example.invalid", "/a,b c", ["git"])

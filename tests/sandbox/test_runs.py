@@ -24,7 +24,7 @@ from fencepost.sandbox.endpoints import Endpoint
 from fencepost.sandbox.policy import Policy
 from tests.sandbox.support import create_real_files, silent_server
 
-pytestmark = [pytest.mark.unit, pytest.mark.essential]
+pytestmark = pytest.mark.essential
 
 # ruff: noqa: S603, S605, S607 - the sandbox is to stop these commands
 

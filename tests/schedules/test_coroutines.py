@@ -1,15 +1,11 @@
 import asyncio
 from contextlib import closing
 
-import pytest
-
 from fencepost.schedules.coroutines import SharedLoop, SharedLoopHost
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import Search
 from tests.schedules.memory import Memory
-
-pytestmark = pytest.mark.unit
 
 
 def final_values(memory, function):

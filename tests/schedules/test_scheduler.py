@@ -91,6 +91,7 @@ class TestLocks:
         assert victims == ({0, 1} if can_time_out else {1})
 
 
+@pytest.mark.slow
 class TestPolling:
     @pytest.mark.parametrize(("actors", "sleeps"), [(2, True), (2, False), (3, True)])
     def test_a_spin_lock_has_finitely_many_schedules(self, memory, actors, sleeps):

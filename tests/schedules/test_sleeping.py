@@ -7,8 +7,6 @@ import pytest
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.sleeping import lock_call_at
 
-pytestmark = pytest.mark.unit
-
 
 class Probe:
     """Notes where its caller stands, as another thread would see it while a lock blocks."""

@@ -1,11 +1,7 @@
 """Scratch directories are deleted once they are unused, and not before."""
 
-import pytest
-
 from fencepost.drivers.files.data_files import SCRATCH_PREFIX
 from fencepost.storage.scratch import scratch_directory, sweep
-
-pytestmark = pytest.mark.unit
 
 
 def test_a_scratch_directory_survives_a_sweep_but_not_its_context():

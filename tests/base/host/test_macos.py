@@ -101,7 +101,7 @@ def start(tmp_path, macos):
         yield start_command
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_every_module_can_be_imported_without_linux(tmp_path, macos):
     code = """
 import importlib, pkgutil, fencepost

@@ -10,7 +10,6 @@ from fencepost.base.host import usable_cpus
 from fencepost.base.host.memory import allowed_memory, memory_by_session
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("membership", "files", "limit"),
     [
@@ -27,7 +26,6 @@ def test_the_lowest_limit_applies(membership, files, limit, tmp_path):
     assert allowed_memory(tmp_path) == (limit or psutil.virtual_memory().total)
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("membership", "files", "cpus"),
     [
@@ -51,7 +49,6 @@ def write_cgroups(membership, files, tmp_path):
         (tmp_path / name).write_text(text)
 
 
-@pytest.mark.unit
 def test_the_machine_is_the_limit_if_the_cgroups_cannot_be_read(tmp_path):
     (tmp_path / "proc/self/cgroup").mkdir(parents=True)
     assert allowed_memory(tmp_path) == psutil.virtual_memory().total

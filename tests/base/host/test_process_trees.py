@@ -4,11 +4,8 @@ import signal
 import subprocess
 
 import psutil
-import pytest
 
 from fencepost.base.host.process_trees import signal_process_tree
-
-pytestmark = pytest.mark.unit
 
 
 def test_a_group_is_signaled_after_its_leader_has_exited():

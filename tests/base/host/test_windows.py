@@ -9,7 +9,7 @@ import pytest
 from tests.check_files import RACY
 from tests.cli.helpers import COMMAND, environment, run
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 MESSAGE = "unsupported platform: Fencepost requires Linux or macOS; on Windows, use WSL"
 PYTEST = [sys.executable, "-m", "pytest", "-p", "_fencepost_pytest", "--tb=line"]

@@ -6,8 +6,6 @@ import pytest
 
 from fencepost.base.patching.attributes import patch_permanently, patched
 
-pytestmark = pytest.mark.unit
-
 
 def test_an_attribute_is_restored_after_an_exception():
     class Owner:

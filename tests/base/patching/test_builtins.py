@@ -2,11 +2,7 @@
 
 import sys
 
-import pytest
-
 from fencepost.base.patching.builtins import audit_hook
-
-pytestmark = pytest.mark.unit
 
 
 def test_an_audit_hook_gets_only_its_events_and_only_within_its_context():

@@ -113,7 +113,7 @@ def test_shutil_keeps_working(verbs):
     assert "delete" in verbs
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_standalone_reproducer_pauses_before_a_write(tmp_path):
     program = "\n".join(standalone(REPRODUCER.splitlines()))
     assert "import fencepost" not in program

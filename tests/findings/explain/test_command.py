@@ -37,7 +37,7 @@ def explain_in_terminal(kind, **variables):
     return output.decode().replace("\r\n", "\n")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_without_a_label_it_lists_all_labels(tmp_path):
     process = fencepost(tmp_path, "explain")
     lines = process.stdout.splitlines()
@@ -55,7 +55,7 @@ def test_it_knows_every_label_as_it_is_printed(capsys):
         assert label.replace(" ", "-").startswith(heading.removeprefix("# "))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_symptom_leads_to_its_causes_and_their_fixes_in_each_orm(tmp_path):
     output = fencepost(tmp_path, "explain", "applied-twice").stdout
     orms = ["### Django", "### SQLAlchemy"]
@@ -63,38 +63,38 @@ def test_a_symptom_leads_to_its_causes_and_their_fixes_in_each_orm(tmp_path):
     assert "+    with transaction.atomic():" in output
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_pipe_gets_plain_text(tmp_path):
     process = fencepost(tmp_path, "explain", "lost-update")
     assert (process.returncode, process.stdout, process.stderr) == (0, plain_text(Kind.LOST_UPDATE), "")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_terminal_gets_the_same_text_in_color():
     output = explain_in_terminal(Kind.PROCESS_EXIT)
     assert ESCAPE in output
     assert Text.from_ansi(output).plain.rstrip() == plain_text(Kind.PROCESS_EXIT).rstrip()
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_no_color_gives_plain_text_in_a_terminal():
     assert explain_in_terminal(Kind.PROCESS_EXIT, NO_COLOR="1") == plain_text(Kind.PROCESS_EXIT)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_storage_selects_one_example_and_shows_it_in_full(tmp_path):
     output = fencepost(tmp_path, "explain", "lost-update", "--storage", "redis").stdout
     assert headings(output) == ["# lost-update", "## Redis"]
     assert load_explanation(Kind.LOST_UPDATE).sections[3].example.wrong in output
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_storage_keeps_an_example_that_applies_to_any_storage(tmp_path):
     output = fencepost(tmp_path, "explain", "job-lost", "--storage", "redis").stdout
     assert headings(output) == ["# job-lost", "## Example", "## Redis"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "hint"),
     [
@@ -112,7 +112,7 @@ def test_an_unknown_kind_gets_a_hint(tmp_path, kind, hint):
     assert (process.returncode, process.stdout) == (2, "")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_it_needs_no_valid_project_and_writes_no_files(tmp_path):
     (tmp_path / "pyproject.toml").write_text("not TOML")
     assert fencepost(tmp_path, "explain", "hang").returncode == 0

@@ -18,8 +18,6 @@ from fencepost.findings.explain.texts import (
 )
 from fencepost.findings.kinds import Anomaly, Kind, Symptom
 
-pytestmark = pytest.mark.unit
-
 PAGE = Path(__file__).parents[3] / "docs" / "kinds.md"
 
 STORAGES = [layer for layer in DataLayer if layer not in ORMS]

@@ -181,7 +181,7 @@ def test_a_lock_on_a_file_elsewhere_is_released_by_an_unseen_close(files, tmp_pa
     assert files.explore(hold_lock, try_lock).outcomes == files.brute_force(hold_lock, try_lock).outcomes
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "hangs"), [("flock", True), ("lockf", False)])
 def test_opposite_lock_orders_hang_only_where_the_kernel_detects_no_deadlock(files, name, hangs):
     lock = getattr(fcntl, name)

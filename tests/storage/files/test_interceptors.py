@@ -8,8 +8,6 @@ import pytest
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_blocked, on_failpoint
 from fencepost.storage.time.clock import START
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.usefixtures("instruments")
 @pytest.mark.parametrize(

@@ -15,8 +15,6 @@ from fencepost.storage.resources import Resources
 from fencepost.storage.rows import StoredRow
 from fencepost.storage.sqlite.files import IntegrityChecker
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.fixture
 def storage():

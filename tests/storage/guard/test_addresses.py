@@ -11,8 +11,6 @@ from fencepost.base.errors import ConfigError
 from fencepost.sandbox.endpoints import Endpoint
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
 
-pytestmark = pytest.mark.unit
-
 WORDS = st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1)
 URLS = st.builds(
     ServerURL,

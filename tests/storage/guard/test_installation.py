@@ -30,7 +30,7 @@ from fencepost.storage.guard.rules import guard
 from fencepost.storage.sandbox_host import SandboxHost
 from tests.storage.guard.support import REDIS_DELETE, guarded, listener
 
-pytestmark = [pytest.mark.unit, pytest.mark.essential]
+pytestmark = pytest.mark.essential
 
 PATCHED_OWNERS = (
     socket,
@@ -128,7 +128,7 @@ def test_a_later_installation_does_not_inherit_the_storage():
             send_delete(port)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_permanent_installation_outlasts_garbage_collection_and_atexit_handlers(run_environment):
     program = """
 import atexit, gc, socket

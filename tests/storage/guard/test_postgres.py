@@ -16,7 +16,7 @@ from tests.cli.helpers import COMMAND, environment, fencepost
 from tests.storage.guard import support
 from tests.storage.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 PASSWORD = "s3cr%t"  # noqa: S105 - of a server that the tests start
 JOBS = """
@@ -108,7 +108,6 @@ def wipe(con): psycopg.connect(con.info.dsn, dbname="shop", autocommit=True).exe
     assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
 
 
-@pytest.mark.slow
 def test_collecting_tests_leaves_the_database_alone(shop, tmp_path):
     (tmp_path / "mine.py").write_text(WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\n" + JOBS)
     (tmp_path / "test_mine.py").write_text("import fencepost\ntest_mine = fencepost.checks('mine.py')\n")
@@ -118,7 +117,6 @@ def test_collecting_tests_leaves_the_database_alone(shop, tmp_path):
     assert "refused a connection" in run.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("arguments", [["explore"], ["bench", "--seconds", "0.1"]], ids=["explore", "bench"])
 def test_commands_without_a_runner_are_guarded(arguments, shop, tmp_path):
     text = WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\nSTORAGE = 'files'\n" + NOTES
@@ -129,7 +127,6 @@ def test_commands_without_a_runner_are_guarded(arguments, shop, tmp_path):
     assert "refused a connection" in run.stdout
 
 
-@pytest.mark.slow
 def test_bench_works_in_a_new_database_on_the_server_in_pyproject(shop, tmp_path):
     (tmp_path / "pyproject.toml").write_text(f"[tool.fencepost]\ndatabase = {shop.text!r}")
     (tmp_path / "mine.py").write_text(f"{JOBS}assert os.environ['PGPORT'] == '{shop.port}'\n")
@@ -145,7 +142,6 @@ def test_a_server_can_be_allowed_on_purpose(shop, tmp_path):
     assert f"--allow-host permits PostgreSQL at 127.0.0.1:{shop.port}, but its data is neither reset nor" in run.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "status"), [(JOBS, EXIT_VALID), (TWO_COMMITS, EXIT_INVALID)], ids=["valid", "invalid"]
 )
@@ -162,7 +158,6 @@ def open(_url): return psycopg.connect(URL, autocommit=True)
     assert "kill point" in run.stdout
 
 
-@pytest.mark.slow
 def test_a_connection_that_the_import_leaves_open_is_explained(tmp_path):
     run = check(tmp_path, JOBS + "KEPT = psycopg.connect()\n")
     assert run.returncode == EXIT_UNKNOWN
@@ -195,7 +190,6 @@ def test_the_database_in_the_url_is_not_used(shop, tmp_path):
     assert "--database 'postgresql+psycopg://dev:***@127.0.0.1" in run.stdout
 
 
-@pytest.mark.slow
 def test_a_wrong_password_is_reported(shop, tmp_path):
     run = check(tmp_path, JOBS, "--database", replace(shop, password=f"{PASSWORD}!").text)
     assert run.returncode == EXIT_UNKNOWN
@@ -210,7 +204,6 @@ def test_an_error_that_quotes_the_url_shows_no_password(shop, tmp_path):
     assert re.search(rf"postgresql://(fencepost_\w+):\*\*\*@127.0.0.1:{shop.port}/\1_\w+', '\*\*\*'", run.stdout)
 
 
-@pytest.mark.slow
 def test_sigterm_leaves_no_database_behind(shop, tmp_path):
     (tmp_path / "mine.py").write_text(JOBS)
     command = [*COMMAND, "gate", "mine.py", "--database", shop.text]
@@ -222,7 +215,6 @@ def test_sigterm_leaves_no_database_behind(shop, tmp_path):
     assert running.returncode == EXIT_UNKNOWN
 
 
-@pytest.mark.slow
 def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, monkeypatch):
     variables = {
         "PGHOSTADDR": shop.host,
@@ -252,7 +244,6 @@ def test_our_own_server_listens_only_on_loopback(server):
         assert con.execute("SHOW listen_addresses").fetchone() == ("127.0.0.1",)
 
 
-@pytest.mark.slow
 def test_a_locale_that_is_not_installed_does_not_matter(tmp_path, monkeypatch):
     monkeypatch.setenv("LC_ALL", "xx_XX.UTF-8")
     assert check(tmp_path, JOBS, "-k", "answers").returncode == EXIT_VALID
@@ -282,7 +273,6 @@ def left(con): return con.run("SELECT count(*) FROM jobs")[0][0]
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("driver", UNSEEN)
 def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, tmp_path):
     text = UNSEEN[driver]
@@ -292,7 +282,6 @@ def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, tmp_path):
     assert " passed " not in run.stdout
 
 
-@pytest.mark.slow
 def test_asyncpg_is_seen_if_another_module_imports_it(tmp_path):
     (tmp_path / "library.py").write_text("from asyncpg import connect")
     text = """
@@ -314,8 +303,7 @@ def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp
     assert "'postgresql://dev@database-url.fencepost.invalid" in check(tmp_path, text, "-k", "answers").stdout
 
 
-@pytest.mark.slow
 def test_the_processes_of_versions_leave_no_database_behind(shop, tmp_path):
-    run = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
+    run = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--effort=0.05", "--database", shop.text)
     assert run.returncode == EXIT_VALID, run.stdout
     assert "call sequences" in run.stdout

@@ -16,7 +16,7 @@ def left(client): return client.llen("jobs")
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("is_host_allowed", [False, True])
 def test_another_database_is_refused_without_suggesting_allow_host(is_host_allowed, tmp_path):
     directory = tmp_path / "server"

@@ -18,7 +18,7 @@ from tests.storage.guard.support import (
     listener,
 )
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 SHOP = """
 import socket, sqlite3
@@ -108,7 +108,6 @@ def test_a_refusal_ends_the_run_although_the_code_keeps_trying(tmp_path):
     assert "mine.py:3: refused" in run.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [["gate", "-n1", "-k", "answers"], ["explore"], ["bench", "--seconds", "0.1"]],
@@ -126,7 +125,6 @@ def test_an_atexit_handler_of_the_code_under_test_is_guarded(arguments, tmp_path
     assert received == []
 
 
-@pytest.mark.slow
 def test_a_worker_is_guarded_too(tmp_path):
     with listener(tls=True) as (port, received):
         text = f"import socket, ssl\nPORT = {port}\ndef put(job): pass\n"
@@ -136,7 +134,6 @@ def test_a_worker_is_guarded_too(tmp_path):
     assert "mine.py:4: the sandbox stops code that connects to" in run.stdout
 
 
-@pytest.mark.slow
 def test_an_outgoing_connection_is_refused_unless_it_is_allowed(tmp_path):
     with listener() as (port, received):
         text = SHOP.format(port=port).replace("charge(", "_charge(")
@@ -152,7 +149,6 @@ def test_an_outgoing_connection_is_refused_unless_it_is_allowed(tmp_path):
         assert written(tmp_path)["warnings"] == []
 
 
-@pytest.mark.slow
 def test_a_server_of_the_file_itself_is_not_an_outgoing_connection(tmp_path):
     own = """
 import socket
@@ -162,7 +158,6 @@ with socket.create_server(("", 0)) as own:
     assert check(tmp_path, own + NOTES_IN_FILES, "-k", "answers").returncode == EXIT_VALID
 
 
-@pytest.mark.slow
 def test_effects_are_stubbed_in_the_checks_and_in_the_reproducer(tmp_path):
     with listener() as (port, received):
         effects = "import fencepost\nEFFECTS = {fencepost.unchecked(charge): {'id': 1}}\n"

@@ -13,8 +13,6 @@ from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
 from tests.storage.guard.support import REDIS_DELETE, guarded
 
-pytestmark = pytest.mark.unit
-
 ANY_LOOPBACK_PORT = ("127.0.0.1", 0)
 LOGIN_TO_SHOP = b"\0\0\0\x1f\0\x03\0\0user\0me\0database\0shop\0\0"
 

@@ -17,8 +17,6 @@ from fencepost.storage.interception.failpoints import (
     reach,
 )
 
-pytestmark = pytest.mark.unit
-
 
 def hook(name):
     return Failpoint(FailpointKind.HOOK, name)

@@ -9,7 +9,7 @@ from fencepost.gate.runner import Check, Runner, Status
 from fencepost.gate.settings import RunSettings
 from tests.storage.postgres.clients import CHECK_FILES
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 # A second fault for each client, besides the kill, with the operation that it breaks.
 OTHER_FAULTS = {
@@ -67,7 +67,6 @@ def confirmed_diagnostic(result):
     return result.finding.diagnostic
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("client", CHECK_FILES)
 def test_the_correct_call_passes_and_the_incorrect_ones_fail(client, server, tmp_path):
     source = CHECK_FILES[client]

@@ -7,8 +7,6 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.storage.postgres.clock import PostgresClock, computes_with_time
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     "condition",

@@ -9,7 +9,7 @@ import pytest
 from fencepost.storage.time.clock import START
 from fencepost.storage.time.running_calls import Peers
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 TIMEOUT_S = 0.01
 

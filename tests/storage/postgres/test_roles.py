@@ -14,7 +14,7 @@ from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.resources import Resources
 from tests.cli.helpers import gate
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 IS_SUPERUSER = "SELECT rolsuper FROM pg_roles WHERE rolname = current_user"
 OF_THE_SERVER = "SELECT datname FROM pg_database UNION ALL SELECT concat(rolname, rolpassword, rolsuper) FROM pg_authid"

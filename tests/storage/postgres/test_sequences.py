@@ -5,7 +5,7 @@ import pytest
 
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 
 def test_a_snapshot_restores_a_cached_sequence_for_a_connection_that_stays_open(url):

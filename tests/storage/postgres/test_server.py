@@ -41,7 +41,7 @@ def test_the_users_server_is_never_crashed(server, url, tmp_path):
         bystander.execute("SELECT 1")  # killing any backend would have ended this session
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_runner_exits_without_printing_errors(server, tmp_path, capfd):
     """The interceptors are never uninstalled, so Python finalizes them while it shuts down."""
     (tmp_path / "mine.py").write_text(COUNTER)

@@ -15,7 +15,7 @@ from fencepost.storage.postgres.storage import Postgres
 from fencepost.storage.resources import Resources
 from tests.check_files import run_check, write_check_file
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 TABLE = "CREATE TABLE notes (price float8, at timestamptz DEFAULT '2030-01-02 03:04Z')"
 DATABASE = "ALTER DATABASE {} SET"
@@ -180,7 +180,6 @@ def draw(db):
 """
 
 
-@pytest.mark.slow
 def test_a_race_that_needs_the_isolation_level_of_a_migration_is_found_and_reproduced(tmp_path):
     """At REPEATABLE READ, the snapshot is taken before the lock is granted."""
 

@@ -30,7 +30,7 @@ def waits_for_standby(call, queue, admin):
     return False
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_repeated_enqueue_waits_for_the_standby_too():
     with Resources() as resources:
         server = OwnPostgresServer(resources)

@@ -254,14 +254,14 @@ def test_the_servers_clock_follows_pythons(old, new, status, tmp_path):
     assert run_check(tmp_path, QUEUE.replace(old, new), "replay", "1-of-1").status is status
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_clock_is_restored_even_if_the_last_statement_had_to_wait(tmp_path):
     result = run_check(tmp_path, SLEEPS_IN_SQL, "replay", "1-of-1", seed=0)
     assert result.status is Status.PASSED, result.message
     assert result.stats.by_key()["steps"] == 1
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_schemas_types_functions_and_views_are_restored(tmp_path):
     result = run_check(tmp_path, COUNTER + CREATES_OBJECTS, "replay", "1-of-1")
     assert result.status is Status.PASSED, result.message
@@ -276,7 +276,7 @@ def test_each_call_may_open_a_connection(options, status, tmp_path):
     assert run_check(tmp_path, source, "server", "add").status is status
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_call_may_listen_with_a_timeout(tmp_path):
     result = run_check(tmp_path, COUNTER + LISTENS, "replay", "1-of-1")
     assert result.status is Status.PASSED, result.message
@@ -291,7 +291,6 @@ def test_a_worker_may_create_tables_before_and_after_it_starts(tmp_path):
         assert runner.run(second).status.found_nothing
 
 
-@pytest.mark.smoke
 def test_a_fork_that_takes_the_results_of_its_parent_is_found(tmp_path):
     with runner_for(tmp_path, COUNTER + KEEPS_CONNECTION + "FORKS = True\n") as runner:
         result = runner.run(Check("forks", "at the same time", seed=1))
@@ -299,7 +298,7 @@ def test_a_fork_that_takes_the_results_of_its_parent_is_found(tmp_path):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_fork_that_reconnects_passes(tmp_path):
     with runner_for(tmp_path, COUNTER + RECONNECTS_IN_FORK) as runner:
         assert runner.run(Check("forks", "at the same time", seed=1, effort=0.2)).status is Status.PASSED

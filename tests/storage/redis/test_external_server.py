@@ -128,7 +128,7 @@ def test_a_password_is_used_and_never_shown(url, server, tmp_path):
     assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("elsewhere", ["redis://127.0.0.2:{}/1", "redis://127.0.0.1:{}/0", "redis://127.0.0.1:{}/15"])
 def test_another_host_or_database_is_refused(elsewhere, server, tmp_path):
     source = REDIS_LIST.replace("from_url(url", f"from_url({elsewhere.format(server.url.port)!r}")

@@ -127,7 +127,6 @@ def test_a_late_result_of_a_cancelled_task_that_the_next_call_receives_is_found(
     assert_reproduces(result, server)
 
 
-@pytest.mark.smoke
 def test_a_large_value_that_is_sent_again_after_a_lost_result_is_found(tmp_path, server):
     """redis-py sends a value of more than 6,000 bytes in a piece of its own."""
     (result,) = run_checks(tmp_path, RETRIES, [("server", "put")], effort=0.2)
@@ -135,7 +134,7 @@ def test_a_large_value_that_is_sent_again_after_a_lost_result_is_found(tmp_path,
     assert_reproduces(result, server)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_client_that_bypasses_pythons_sockets_is_skipped(tmp_path):
     checks = [(technique, part) for technique in ("kill", "server", "blocked") for part in ("add", "count")]
     for result in run_checks(tmp_path, BYPASSES_SOCKETS, checks):
@@ -144,7 +143,7 @@ def test_a_client_that_bypasses_pythons_sockets_is_skipped(tmp_path):
         assert result.unseen_drivers == ["this Redis client"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_operation_without_a_command_does_not_make_the_client_look_unseen(tmp_path):
     """The commands with which Fencepost injects a fault reach the server, too."""
     (result,) = run_checks(tmp_path, SENDS_NOTHING, [("server", "nothing")])
@@ -162,7 +161,7 @@ def test_the_users_server_is_left_empty(tmp_path, server):
     assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_the_users_server_is_refused_if_it_holds_data(tmp_path, server):
     server.admin.pipeline(["SELECT", 3], ["SET", "a", "b"])
@@ -171,7 +170,7 @@ def test_the_users_server_is_refused_if_it_holds_data(tmp_path, server):
     assert server.admin.execute("GET", "a") == b"b"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_a_check_file_that_connects_to_another_server_is_refused(tmp_path, server):
     source = NON_ATOMIC_LIST.replace("from_url(url", f"from_url('redis://{server.url.endpoint}'")

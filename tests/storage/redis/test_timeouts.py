@@ -5,8 +5,6 @@ import pytest
 from fencepost.drivers.resp import encode_commands
 from fencepost.storage.redis.timeouts import with_short_timeouts
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("command", "expected"),

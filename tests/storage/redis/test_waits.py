@@ -12,7 +12,7 @@ from fencepost.storage.time.clock import START
 from tests.check_files import run_check, write_check_file
 from tests.storage.redis.support import start_storage
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 MEASURES_ITS_WAIT = """
 import time, redis
@@ -58,7 +58,6 @@ def test_only_a_wait_of_the_call_moves_the_clock(instruments, tmp_path):
             asyncio.run(call(storage.address(tmp_path / "storage")))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "clock", "technique", "part"),
     [
@@ -75,7 +74,6 @@ def test_a_call_that_has_timed_out_finds_that_its_timeout_has_passed(source, clo
     assert (result.status, result.message) == (Status.PASSED, "")
 
 
-@pytest.mark.slow
 def test_a_long_timeout_does_not_pass_within_a_short_one(tmp_path):
     result = run_check(write_check_file(tmp_path, WAITS_BRIEFLY_UNDER_A_LEASE), Check("interleave", "work", seed=1))
     assert (result.status, result.message) == (Status.PASSED, "")

@@ -11,8 +11,6 @@ from fencepost.storage.sql.dialects import SQLITE
 from fencepost.storage.sql.effects import ControlVerb
 from tests.storage.sql.shop import CATALOG, integer, shop_analyzer, show, text
 
-pytestmark = pytest.mark.unit
-
 UUID = "0123456789abcdef0123456789abcdef"
 
 

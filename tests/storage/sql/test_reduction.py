@@ -8,7 +8,7 @@ from fencepost.storage.database import GENERATED_IDS
 from tests.storage.sql.comparison import BrokenIndependence, laboratory
 from tests.storage.sql.programs import CLOCK, FOREIGN_KEYS, Program, random_programs
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +51,6 @@ def test_a_random_program_has_the_outcomes_of_brute_force(lab, seed):
     assert_loses_nothing(lab, programs)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 @pytest.mark.parametrize("topic", [FOREIGN_KEYS, CLOCK], ids=["foreign keys", "clock"])
 def test_a_random_program_on_a_topic_has_the_outcomes_of_brute_force(lab, topic, seed):
@@ -112,7 +111,6 @@ NEEDS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("space", "programs"), NEEDS.values(), ids=NEEDS)
 def test_the_comparison_catches_a_relation_that_overlooks(lab, space, programs):
     expected = assert_loses_nothing(lab, programs)
@@ -136,7 +134,6 @@ DEADLOCKS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("programs", DEADLOCKS.values(), ids=DEADLOCKS)
 def test_each_victim_of_a_deadlock_is_tried(lab, programs):
     expected = assert_loses_nothing(lab, programs)
@@ -176,7 +173,6 @@ def checkout(customer, level):
     return Program(tuple(statements), level)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("level", [None, "read committed"])
 def test_the_number_of_schedules_follows_the_conflicts_and_not_the_length(lab, level):
     assert lab.explore([checkout(1, level), checkout(2, level)], Independence()).schedules <= 8

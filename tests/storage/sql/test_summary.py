@@ -5,8 +5,6 @@ import pytest
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE
 from fencepost.storage.sql.summary import summarize
 
-pytestmark = pytest.mark.unit
-
 
 def accesses_of(sql, dialect):
     return ", ".join(sorted(f"{verb} {name}".strip() for verb, name in summarize(sql, dialect).accesses))

@@ -6,8 +6,6 @@ from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.transactions import Completion, ConnectionState
 from tests.storage.sql.shop import shop_analyzer, show
 
-pytestmark = pytest.mark.unit
-
 ANALYZER = shop_analyzer()
 UPDATE = "UPDATE item SET stock = 0 WHERE id = 1"
 

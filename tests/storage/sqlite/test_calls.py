@@ -17,8 +17,6 @@ from fencepost.storage.sqlite.interceptor import SqliteInterceptor
 from fencepost.storage.time.clock import VirtualClock
 from tests.storage.sqlite.helpers import SCHEMA, results, script, timeline
 
-pytestmark = pytest.mark.unit
-
 READ = "SELECT val FROM item WHERE id = 1"
 WRITE = "UPDATE item SET val = val + 1 WHERE id = 1"
 INSERT = "INSERT INTO item VALUES (?, 0)"

@@ -9,8 +9,6 @@ import pytest
 
 from fencepost.storage.sqlite.files import IntegrityChecker, fingerprint
 
-pytestmark = pytest.mark.unit
-
 JOURNAL_MAGIC = b"\xd9"  # the first byte of a journal that SQLite would roll back
 SCHEMA_FORMAT_OFFSET = 47  # its last byte, in the header
 

@@ -9,8 +9,6 @@ import pytest
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.storage.sqlite.interceptor import connect_unwatched
 
-pytestmark = pytest.mark.unit
-
 LOCK_TIMEOUT_MS = 7
 
 

@@ -8,6 +8,8 @@ from fencepost.schedules.executions import Refusal
 from fencepost.schedules.strategies import replay
 from tests.storage.sqlite.helpers import results, script, timeline
 
+pytestmark = pytest.mark.slow
+
 READ = "SELECT val FROM item WHERE id = 1"
 WRITE = "UPDATE item SET val = val + 1 WHERE id = 1"
 

@@ -3,11 +3,7 @@
 import sqlite3
 from contextlib import closing
 
-import pytest
-
 from fencepost.storage.sqlite.pragmas import pinned_pragmas
-
-pytestmark = pytest.mark.unit
 
 SYNCHRONOUS_OFF = 0
 SYNCHRONOUS_EXTRA = 3

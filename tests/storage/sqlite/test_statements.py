@@ -6,8 +6,6 @@ import pytest
 
 from fencepost.storage.sqlite.statements import StatementKind, classify, with_literals
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("sql", "kind"),

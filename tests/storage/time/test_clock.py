@@ -11,8 +11,6 @@ from fencepost.storage.interception.failpoints import on_blocked
 from fencepost.storage.time.clock import START
 from fencepost.storage.time.running_calls import Peers
 
-pytestmark = pytest.mark.unit
-
 HOUR_S = 3600
 
 

@@ -110,7 +110,7 @@ def test_a_lock_may_expire_by_the_age_of_its_file(modified_at, tmp_path):
     assert_passes(check_file, {"replay", "interleave", "interrupt", "crowd", "kill"})
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_concurrent_processes_may_order_jobs_by_the_time_of_day(tmp_path):
     check_file = tmp_path / "jobs.py"
     check_file.write_text(QUEUE_ORDERED_BY_TIME)

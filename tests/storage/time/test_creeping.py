@@ -18,8 +18,6 @@ from fencepost.storage.interception.failpoints import on_blocked
 from fencepost.storage.time.clock import START
 from fencepost.storage.time.running_calls import Peers
 
-pytestmark = pytest.mark.unit
-
 MAX_ROUNDS = 20_000
 ROWS = range(2000)
 
@@ -96,6 +94,7 @@ def through_a_flag(timeout_s, each_round):
             is_over = True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("timeout_s", [0, 0.05, 5, 3600])
 @pytest.mark.parametrize(
     "wait",
@@ -206,6 +205,7 @@ def test_the_loops_of_other_threads_do_not_move_the_clock(clock):
     assert time.time() == START
 
 
+@pytest.mark.slow
 def test_a_loop_that_no_time_can_end_is_reported(clock):
     with clock.skipping_sleeps(0, on_endless_wait=lambda: 1 / 0), pytest.raises(ZeroDivisionError):
         busy(float("inf"), Rounds().add)
@@ -221,6 +221,7 @@ def test_hypothesis_timing_the_garbage_collector_does_not_move_the_clock(clock, 
     assert time.time() == START
 
 
+@pytest.mark.slow
 def test_a_collection_may_read_the_clock_while_the_source_of_a_loop_is_parsed(clock, monkeypatch, tmp_path):
     monkeypatch.setattr("fencepost.program.clock_loops.SAMPLE_INTERVAL", 1)
     program = tmp_path / "stamp.py"

@@ -13,8 +13,6 @@ import pytest
 from fencepost.storage.time.clock import START
 from fencepost.storage.time.running_calls import Peers
 
-pytestmark = pytest.mark.unit
-
 TIMEOUT_S = 2**-7  # a float holds it exactly, also as a part of a timestamp
 HOUR_S = 3600
 

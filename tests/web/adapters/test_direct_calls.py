@@ -23,7 +23,7 @@ def errors_by_place(outcome):
     return {each["location"]["function"]: each for each in outcome.report["findings"] if each["harmful"]}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_the_outermost_functions_under_test_are_examined(project):
     outcome = project("django_direct").run()
     assert "10 passed" in outcome.output
@@ -123,7 +123,6 @@ class Sample(dict):
         assert self.helper() == len(locals()) + 1
 
 
-@pytest.mark.unit
 def test_a_watched_test_behaves_as_before(pytestconfig):
     callees = []
     code = Sample.helper.__code__
@@ -134,7 +133,6 @@ def test_a_watched_test_behaves_as_before(pytestconfig):
     assert Sample.helper.__code__ is code
 
 
-@pytest.mark.unit
 def test_code_that_differs_from_its_source_is_left_alone(pytestconfig):
     def instrumented():
         return abs(-1000)
@@ -144,7 +142,6 @@ def test_code_that_differs_from_its_source_is_left_alone(pytestconfig):
         assert instrumented() == "-1000"
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("module", [contextlib, inspect, mock])
 def test_each_function_of_real_code_gets_its_own_counterpart(module):
     rewritten = rewriting._rewritten_code(module.__file__, None)
@@ -153,7 +150,6 @@ def test_each_function_of_real_code_gets_its_own_counterpart(module):
         assert (new.co_qualname, new.co_freevars, new.co_flags) == (old.co_qualname, old.co_freevars, old.co_flags)
 
 
-@pytest.mark.unit
 def test_a_warning_still_names_the_line_of_the_test():
     def deprecated():
         warnings.warn("old", stacklevel=2)
@@ -165,7 +161,6 @@ def test_a_warning_still_names_the_line_of_the_test():
     assert (caught[0].filename, caught[0].lineno) == (__file__, line)
 
 
-@pytest.mark.unit
 def test_a_function_is_found_behind_its_wrappers():
     def function():
         pass

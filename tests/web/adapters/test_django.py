@@ -2,7 +2,7 @@
 
 import pytest
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 
 def test_migrations_async_views_isolation_levels_and_several_databases(project):
@@ -57,7 +57,6 @@ def test_without_migrations_the_index_is_missing_and_the_output_says_so(project)
     assert "because the tests run without migrations" in caveat
 
 
-@pytest.mark.slow
 def test_a_blocked_migration_leaves_the_types_of_the_models_and_a_missing_type_is_an_error(project):
     outcome = project("django_types").run()
     assert outcome.symptoms() == {"POST /fill/<uuid:key>": {"lost-update"}}

@@ -14,8 +14,6 @@ from fencepost.web.adapters.frameworks import starlette as starlette_requests
 from fencepost.web.data.units import Production
 from tests.web.adapters.support import recorded_by
 
-pytestmark = pytest.mark.unit
-
 
 def test_a_body_that_is_not_announced_is_not_awaited():
     async def view(request):

@@ -48,7 +48,6 @@ def name_of(body, content_type="application/json", query_string=""):
         ("", None),
     ],
 )
-@pytest.mark.unit
 def test_a_document_is_named_by_its_top_level_fields(document, name):
     assert name_of({"query": document, "variables": None}) == name
 
@@ -71,12 +70,10 @@ def test_a_document_is_named_by_its_top_level_fields(document, name):
         ('{"query": ', None),
     ],
 )
-@pytest.mark.unit
 def test_only_the_envelope_of_a_protocol_makes_an_operation(body, name):
     assert name_of(body) == name
 
 
-@pytest.mark.unit
 def test_a_document_need_not_be_sent_as_json():
     assert name_of(PAY["query"], "application/graphql; charset=utf-8") == "pay"
     assert name_of(urlencode(PAY), "application/x-www-form-urlencoded") == "pay"
@@ -94,21 +91,18 @@ def test_a_document_need_not_be_sent_as_json():
         ([{"result": 1}, {"error": {"code": -32000}}], "200 with errors (-32000)"),
     ],
 )
-@pytest.mark.unit
 def test_errors_show_in_the_outline_of_an_operation(body, outline):
     response = HttpResponse(200, body=json.dumps(body), is_json=True)
     assert response.outcome(Operation(frozenset({"pay"}))).outline == outline
     assert response.outcome().outline == "200"
 
 
-@pytest.mark.unit
 def test_the_name_without_the_operation_is_that_of_the_route():
     assert without_operation("POST /graphql/ (pay, ship)") == "POST /graphql/"
     for name in ("POST (no route)", "POST /orders/([0-9]+)"):
         assert without_operation(name) == name
 
 
-@pytest.mark.unit
 def test_flask_still_gets_an_upload_whose_operation_was_read():
     app = flask.Flask(__name__)
     app.post("/api")(lambda: {"errors": [flask.request.files["0"].read().decode()]})
@@ -118,7 +112,6 @@ def test_flask_still_gets_an_upload_whose_operation_was_read():
     assert [request.endpoint for request in requests] == ["POST /api (pay)"]
 
 
-@pytest.mark.unit
 def test_starlette_names_the_method_and_sees_its_error():
     async def view(request):
         return JSONResponse({"error": {"code": (await request.json())["id"]}})

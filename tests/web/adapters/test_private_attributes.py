@@ -128,7 +128,7 @@ def test_a_project_may_have_a_package_with_the_name_of_a_library(install_rq):
     assert failures_after_importing("rq") == []
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_replay_names_a_missing_method(monkeypatch):
     monkeypatch.delattr("rq.queue.Queue.schedule_job")
     obstacle = in_replay(lambda link: report_effects(link, {})).obstacle

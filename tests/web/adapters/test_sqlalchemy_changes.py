@@ -1,13 +1,10 @@
 """The statements of a flush belong to the lines that have changed the objects."""
 
-import pytest
 from sqlalchemy import Column, ForeignKey, Integer, Table, create_engine, event
 from sqlalchemy.orm import Session, declarative_base, relationship
 
 from fencepost.web.adapters.orms.sqlalchemy_changes import ChangeSites
 from tests.web.replays import in_replay
-
-pytestmark = pytest.mark.unit
 
 
 def functions_by_table(_link):

@@ -7,8 +7,6 @@ from sqlalchemy.orm import Session, declarative_base, relationship
 from fencepost.web.adapters.orms.sqlalchemy_order import fix_order_of_flushes
 from tests.web.replays import in_replay
 
-pytestmark = pytest.mark.unit
-
 Base = declarative_base()
 
 

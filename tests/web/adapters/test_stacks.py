@@ -2,11 +2,7 @@
 
 import os
 
-import pytest
-
 from fencepost.web.adapters.stacks import request_stack
-
-pytestmark = pytest.mark.unit
 
 
 def module_with(source, name, path, *, compiled_as=None):

@@ -18,7 +18,7 @@ def verdicts_of(outcome, scenario):
     return {name: (each["symptom"], each["rule"]) for name, each in findings_of(outcome, scenario).items()}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_celery_task_is_run_as_its_configuration_allows(project):
     outcome = project("django_workers").run("--fencepost-pairs=0", "test_celery.py")
     assert len(outcome.examined) == 13
@@ -43,7 +43,7 @@ def test_a_celery_task_is_run_as_its_configuration_allows(project):
     assert any("mocked the lock billing_lock," in caveat for caveat in outcome.report["caveats"])
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_other_queues_commands_and_functions_follow_their_own_rules(project):
     outcome = project("django_workers").run("--fencepost-pairs=0", "test_others.py")
     run_again = {
@@ -66,7 +66,7 @@ def test_a_retry_gets_the_message_that_its_queue_would_deliver(project):
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_task_starts_as_soon_as_it_is_enqueued(project):
     outcome = project("django_workers").run("--fencepost-pairs=0", "--fencepost-only=POST *", "test_views.py")
     senders = ["celery", "django", "dramatiq", "hasty", "huey", "mocked", "rq"]
@@ -85,7 +85,7 @@ def test_a_task_starts_as_soon_as_it_is_enqueued(project):
     assert any("no test writes by calling depot.jobs.renew" in caveat for caveat in outcome.report["caveats"])
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_tasks_and_commands_of_flask_get_their_application_context(project):
     outcome = project("flask_tasks").run()
     assert len(outcome.examined) == 4
@@ -124,7 +124,6 @@ def test_the_regression_tests_of_tasks_pass_after_the_fixes(project):
     assert depot.run_regression_tests() == ([], 5)
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("names", "lock"),
     [
@@ -140,7 +139,6 @@ def test_a_mocked_lock_is_known_by_its_name(names, lock):
     assert lock_among(names) == lock
 
 
-@pytest.mark.unit
 def test_a_function_needs_its_module():
     with pytest.raises(ConfigError, match="'renew' in fencepost_functions"):
         parse_functions(["renew"])

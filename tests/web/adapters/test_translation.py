@@ -9,8 +9,6 @@ from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.adapters.orms.result_columns import result_columns
 from fencepost.web.data.translation import Swap, Translator
 
-pytestmark = pytest.mark.unit
-
 ADA, TWIN = UUID(int=1), UUID(int=2)
 TRANSLATION = {
     "users.id": {"1": "2"},

@@ -13,8 +13,6 @@ from werkzeug.test import encode_multipart
 
 from fencepost.web.data.amendments import Amendment
 
-pytestmark = pytest.mark.unit
-
 KEYS = [("7", "8"), ("ann@example.com", "anm@example.com"), ("a b/c", "a b/d"), ("evt-1", "evt-0")]
 OTHERS = ["70", "7.50", "-7", "joann@example.com", "evt-12", "é", ""]
 

@@ -7,8 +7,6 @@ from fencepost.base.errors import ConfigError
 from fencepost.web.data.production_settings import ineffective_settings, parse_settings, shown_value, unapplied_settings
 from fencepost.web.data.recordings import OrmName
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("text", "value"),

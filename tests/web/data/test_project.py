@@ -4,8 +4,6 @@ import pytest
 
 from fencepost.web.data import project
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(("package", "is_library"), [("shop", False), ("billing", False), ("stripe", True)])
 def test_a_subpackage_is_not_the_source_of_a_library_with_its_name(tmp_path, monkeypatch, package, is_library):

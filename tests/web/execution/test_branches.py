@@ -10,8 +10,6 @@ from fencepost.web.execution.branches import PreparedBranches
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.replay.messages import Prepare
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.fixture
 def shared():

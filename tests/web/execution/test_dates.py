@@ -13,8 +13,6 @@ from fencepost.schedules.executions import Execution
 from fencepost.web.execution.changes import TIME
 from fencepost.web.execution.dates import Dates
 
-pytestmark = pytest.mark.unit
-
 REQUEST_TIME = 1_700_000_000.25
 CATALOG = SimpleNamespace(tables={"lease": SimpleNamespace(stored_columns=("until",))})
 RUNS = st.lists(st.tuples(st.floats(0, 1e4), st.floats(0.01, 600), st.floats(0, 1)), min_size=2, max_size=6)

@@ -21,7 +21,7 @@ from fencepost.web.replay.files.overlay import Overlay, PathUse, has_changes
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey, Crash, Executing, Responded
 from tests.web.replays import in_replay
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 SCHEMA = """
 CREATE TABLE item (id INTEGER PRIMARY KEY, stock INTEGER);

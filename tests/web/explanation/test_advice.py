@@ -8,8 +8,6 @@ from fencepost.findings.kinds import Anomaly, Kind
 from fencepost.findings.remedies import Circumstances, remedy_for
 from fencepost.web.explanation.fixes.functions import Function
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize(
     ("circumstances", "addition"),

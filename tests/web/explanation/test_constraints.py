@@ -8,8 +8,6 @@ from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import words_in
 from fencepost.web.explanation.fixes.constraints import constraint_for, is_skippable, looks_into_result
 
-pytestmark = pytest.mark.unit
-
 TABLE = Table(
     name="t",
     columns=(Column("email", is_nullable=False), Column("code")),

@@ -33,7 +33,7 @@ def errors(outcome):
     return {each["endpoints"][0].removeprefix("POST /"): each for each in findings}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_place_is_the_function_that_is_responsible_for_both_steps(errors):
     assert {route: finding["key"]["place"].removeprefix("library/views.py::") for route, finding in errors.items()} == {
         "behind_decorator": "behind_decorator",
@@ -54,7 +54,7 @@ def test_the_place_is_the_function_that_is_responsible_for_both_steps(errors):
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_pair_is_part_of_the_finding_of_the_side_without_the_lock(outcome, errors):
     causes = {each["cause"] for each in outcome.report["findings"] if "POST /careful" in each["endpoints"]}
     assert causes == {errors["careless"]["cause"]}
@@ -75,13 +75,13 @@ def test_only_lines_of_the_application_can_be_the_place(outermost_first, kept, m
     assert call_sites.application_sites(stack) == stack[-kept:]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_the_endpoints_that_share_a_bug_share_a_finding(errors):
     assert errors["through_service"]["cause"] == errors["through_service_after_check"]["cause"]
     assert len({finding["cause"] for finding in errors.values()}) == len(errors) - 1
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "lines",
     [
@@ -94,7 +94,7 @@ def test_both_lines_are_shown(outcome, lines):
     assert re.search(r".*\n.*".join(map(re.escape, lines)), outcome.output)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("route", "advice"),
     [

@@ -182,7 +182,7 @@ def test_an_sqlite_file_is_kept_if_the_base_would_find_it(pytestconfig, tmp_path
         surroundings.require_no_kept_tables("models.py", contacts, tmp_path.resolve() / "checkout")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_database_on_a_server_is_kept_as_long_as_it_has_tables(pytestconfig, tmp_path):
     server = choose_server(None)
     name = f"{server.run_name}_kept"

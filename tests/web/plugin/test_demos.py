@@ -2,7 +2,7 @@
 
 import pytest
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 WELCOME = 'send_mail("Welcome", "", None, [customer.email])'
 SHOP_FIXES = [

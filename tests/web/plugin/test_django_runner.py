@@ -17,7 +17,7 @@ def desk(project):
     return project("django_runner")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_edit_to_a_model_is_followed_although_django_imports_it_first(desk):
     commit_all(desk.directory)
     desk.edit([("desk/models.py", "visits=0", "visits=1 - 1")])
@@ -68,7 +68,7 @@ def test_a_race_goes_from_red_to_green_within_all_that_the_runner_sets_up(desk):
     assert "test_pay" not in accepted.read_text()
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_tests_keep_their_outcomes(desk):
     outcome = manage(desk, f"outcomes no_such_module {RUNNER} --no-fencepost", PYTEST_ADDOPTS="--no-such-option")
     assert "FAILED (failures=1, errors=2, skipped=1, expected failures=1)" in outcome.output
@@ -97,7 +97,7 @@ def test_exit_statuses(desk, runner, arguments, status, text):
     assert outcome.exit_status == status
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_regression_test_fails_if_django_cannot_run_its_original(desk):
     test = "@pytest.mark.fencepost_replay({!r})\ndef test_{}(fencepost_replay): pass\n"
     tests = test.format("desk/tests.py::Payments::test_old", "a") + test.format("desk/views.py::visit", "b")

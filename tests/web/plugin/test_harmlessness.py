@@ -25,7 +25,7 @@ from tests.web.replays import in_replay
 pytestmark = pytest.mark.essential
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):
     outcome = project("django_hazards").run("test_visits.py")
     assert "9 passed" in outcome.output
@@ -63,7 +63,7 @@ def databases():
         return {name for (name,) in client.query("SELECT datname::text FROM pg_database")}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("victim", "number"),
     [

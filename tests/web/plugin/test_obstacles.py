@@ -85,7 +85,7 @@ def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path
     assert state.results.pairs.unstaged == {("POST /a", "POST /b"): "they do not use the same rows"}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_replays_that_do_less_than_their_tests(project):
     outcome = project("django_hazards").run("test_stock.py")
     assert "3 passed" in outcome.output
@@ -99,7 +99,7 @@ def test_replays_that_do_less_than_their_tests(project):
     assert outcome.symptoms() == {"POST /sell": {"accepted-twice"}}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_a_replay_that_varies_shows_the_two_statements_without_values(project):
     outcome = project("django_hazards").run("test_moods.py")
@@ -148,7 +148,7 @@ def test_neither_a_failure_on_postgresql_nor_a_second_bug_goes_unnoticed(project
     assert outcome.exit_status == 1
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_option_without_effect_is_a_gap_in_a_whole_run(project):
     counter = project("flask_counter")
     others = ("killing_the_service", "nothing_of_fencepost_is_imported", "pressing_ctrl_c")

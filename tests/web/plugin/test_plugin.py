@@ -19,7 +19,6 @@ def plain_pytest(counter, *arguments):
     return subprocess.run(command, cwd=counter.directory, capture_output=True, text=True, check=False)  # noqa: S603
 
 
-@pytest.mark.smoke
 def test_an_accepted_finding_passes_until_it_gets_worse(counter):
     accepted = counter.directory / "ci" / "accepted.toml"
     assert counter.run("-k", "counting", "--fencepost-accept").exit_status == 0
@@ -35,7 +34,7 @@ def test_an_accepted_finding_passes_until_it_gets_worse(counter):
     assert "1 fencepost finding" in last_line
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_tests_outlive_the_service(counter):
     outcome = counter.run("-k", "killing or counting")
     assert "2 passed, 2 deselected, fencepost inconclusive" in outcome.output
@@ -43,7 +42,7 @@ def test_the_tests_outlive_the_service(counter):
     assert outcome.exit_status == 2
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_ctrl_c_gives_an_incomplete_report_and_accepts_nothing(counter):
     outcome = counter.run("-k", "counting or ctrl_c", "--fencepost-accept")
@@ -52,7 +51,7 @@ def test_ctrl_c_gives_an_incomplete_report_and_accepts_nothing(counter):
     assert not (counter.directory / "ci").exists()
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_endpoints_are_selected_and_a_log_has_each_headline_once(project):
     patterns = ["--fencepost-only=POST */buy", "--fencepost-only=/typo", "-o", "fencepost_exclude=/right/*"]
     outcome = project("django_shop").run(*patterns)
@@ -62,7 +61,7 @@ def test_endpoints_are_selected_and_a_log_has_each_headline_once(project):
     assert outcome.output.count("POST /wrong/buy is sent twice at once") == 1
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_pytest_does_not_wait_for_a_replay_that_hangs_once_the_time_has_run_out(counter):
     counter.edit(
         [("counter.py", "    with Session", "    while os.getpid() != TESTS:\n        pass\n    with Session")]
@@ -73,14 +72,14 @@ def test_pytest_does_not_wait_for_a_replay_that_hangs_once_the_time_has_run_out(
     assert outcome.report["not_examined"] == {NOT_REACHED: ["POST /count"]}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_status_of_pytest_comes_first(counter):
     outcome = counter.run("-k", "no_such_test")
     assert "error: nothing was examined: no test has run" in outcome.output
     assert outcome.exit_status == pytest.ExitCode.NO_TESTS_COLLECTED
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_stock_django_project_is_told_how_to_set_up_pytest(tmp_path):
     (tmp_path / "manage.py").write_text("os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'mysite.settings')")
     (tmp_path / "polls").mkdir()
@@ -98,7 +97,7 @@ def test_a_stock_django_project_is_told_how_to_set_up_pytest(tmp_path):
     )
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_malformed_file_stops_the_run_before_any_test(counter):
     (counter.directory / "accepted.toml").write_text("[[finding]")
     outcome = counter.run("-o", "fencepost_accepted=accepted.toml", "--fencepost-accept")
@@ -106,7 +105,7 @@ def test_a_malformed_file_stops_the_run_before_any_test(counter):
     assert outcome.exit_status == pytest.ExitCode.USAGE_ERROR
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_without_the_flag_nothing_is_imported_and_other_options_belong_in_addopts(counter):
     assert plain_pytest(counter, "-k", "imported").returncode == 0
     process = plain_pytest(counter, "--fencepost-accept")
@@ -114,13 +113,13 @@ def test_without_the_flag_nothing_is_imported_and_other_options_belong_in_addopt
     assert process.returncode == pytest.ExitCode.USAGE_ERROR
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_listing_the_fixtures_examines_nothing_and_keeps_the_reports(counter):
     outcome = counter.run("--fixtures")
     assert (outcome.exit_status, outcome.report) == (0, {})
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_invalid_server_stops_the_run_before_any_test(counter, monkeypatch):
     monkeypatch.setenv("FENCEPOST_DATABASE", "nonsense")
     process = plain_pytest(counter, "--fencepost", "-k", "counting")

@@ -50,7 +50,7 @@ def test_request(url):
 """
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_no_report_has_a_secret(tmp_path, monkeypatch):
     for variable, name in {"ID": "token", "OLD": "password", "NEW": "new password"}.items():
         monkeypatch.setenv(variable, SECRETS[name])

@@ -95,7 +95,7 @@ def test_a_race_is_found_however_its_write_is_spelled(project, server, database,
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.usefixtures("django_on_postgres")
 def test_a_statement_that_commits_by_itself_is_a_gap(project):
     outcome = project("django_routines").run("committing.py")

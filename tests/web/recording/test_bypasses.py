@@ -125,7 +125,7 @@ def engine_with():
     return lambda driver: engine_for(server, name, driver)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["psycopg2", "psycopg", "pg8000", "asyncpg"])
 def test_postgres(is_gap, engine_with, driver):
     engine = engine_with(driver)
@@ -134,7 +134,7 @@ def test_postgres(is_gap, engine_with, driver):
         assert is_gap(lambda: through_driver(engine, "SELECT spend()"))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_copy_counts_only_into_a_table(is_gap, engine_with):
     with closing(engine_with("psycopg2").raw_connection()) as connection:
         cursor = connection.cursor()

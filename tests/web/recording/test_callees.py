@@ -7,8 +7,6 @@ from fencepost.web.recording.edits.impact import impact_of
 from tests.web.recording.support import impact_in
 from tests.web.repositories import commit_all
 
-pytestmark = pytest.mark.unit
-
 DJANGO = """
 class Account(models.Model):
     is_muted = models.BooleanField()

@@ -87,7 +87,6 @@ if __name__ == "__main__":
         ("urlpatterns =", 'urlpatterns += [path("d", helper)]\nurlpatterns =', "ROUTE"),
     ],
 )
-@pytest.mark.unit
 def test_an_edit_is_confined_to_its_definition(old, new, expected):
     modules = Modules(["views.py", "signals.py"])
     before, after = (
@@ -145,7 +144,6 @@ def code_of(impact):
         ("fencepost-accepted.toml", "new", None),
     ],
 )
-@pytest.mark.unit
 def test_an_edit_that_affects_all_requests_is_named_by_its_line(tmp_path, name, source, reason):
     reasons = reasons_of(impact_in(tmp_path, {name: source}))
     assert [each[: len(reason or "")] for each in reasons] == ([reason] if reason else [])
@@ -154,7 +152,6 @@ def test_an_edit_that_affects_all_requests_is_named_by_its_line(tmp_path, name, 
 @pytest.mark.parametrize(
     "loader", ["app.config.from_object('shop.conf')", "from shop.conf import *\nINSTALLED_APPS = []"]
 )
-@pytest.mark.unit
 def test_a_variable_that_a_framework_reads_is_a_setting_even_if_a_view_reads_it_too(tmp_path, loader):
     files = {"shop/conf.py": "LEVEL = 'new'\n@app.post('/')\ndef pay(): LEVEL"}
     assert reasons_of(impact_in(tmp_path, files)) == []
@@ -173,7 +170,6 @@ def test_a_variable_that_a_framework_reads_is_a_setting_even_if_a_view_reads_it_
         ("@permission_required('pay')\ndef pay(request): ...", False),
     ],
 )
-@pytest.mark.unit
 def test_a_deleted_module_affects_all_requests_if_its_import_had_an_effect(tmp_path, source, affects_all):
     (tmp_path / "gone.py").write_text(source)
     commit_all(tmp_path)
@@ -196,7 +192,6 @@ def test_a_deleted_module_affects_all_requests_if_its_import_had_an_effect(tmp_p
         "from shop.views import pay; pay(request)",
     ],
 )
-@pytest.mark.unit
 def test_whatever_mentions_affected_code_is_affected(tmp_path, body):
     package = "from .money import credit\nfrom . import money as cash\ncash.other"
     files = {"shop/__init__.py": package, "shop/jobs.py": f"@app.task\ndef job(): {body}"}
@@ -205,7 +200,6 @@ def test_whatever_mentions_affected_code_is_affected(tmp_path, body):
 
 
 @pytest.mark.parametrize("body", ["from bank.money import credit; credit()", "redirect('pay')", "order.pay()"])
-@pytest.mark.unit
 def test_a_name_of_something_else_is_no_mention(tmp_path, body):
     assert "job" not in code_of(impact_of_new_credit(tmp_path, {"shop/jobs.py": f"@app.task\ndef job(): {body}"}))
 
@@ -220,7 +214,6 @@ def test_a_name_of_something_else_is_no_mention(tmp_path, body):
         ("def on_conflict(): credit()", "has callers that the source does not show"),
     ],
 )
-@pytest.mark.unit
 def test_code_that_may_be_called_without_its_name_affects_all_requests_once_it_is_imported(tmp_path, source, reason):
     impact = impact_of_new_credit(tmp_path, {"other.py": IMPORT + source})
     assert not impact.reason_for_all
@@ -229,7 +222,6 @@ def test_code_that_may_be_called_without_its_name_affects_all_requests_once_it_i
 
 
 @pytest.mark.parametrize(("statement", "is_registered"), [("", False), ("HOOKS.append(function)", True)])
-@pytest.mark.unit
 def test_the_source_of_a_decorator_tells_whether_it_registers(tmp_path, statement, is_registered):
     source = f"""{IMPORT}
 def allowed(role):
@@ -247,7 +239,6 @@ def view(request): refund(request)
     assert bool(reasons_of(impact_of_new_credit(tmp_path, {"other.py": source}))) == is_registered
 
 
-@pytest.mark.unit
 def test_an_edit_to_a_lock_affects_the_functions_that_may_run_under_it(tmp_path):
     files = {
         "bank.py": "def add(): ...\ndef credit(): add()\ndef other(): ...\ndef lock(): return 'new'",
@@ -256,7 +247,6 @@ def test_an_edit_to_a_lock_affects_the_functions_that_may_run_under_it(tmp_path)
     assert impact_in(tmp_path, files).callees.keys() == {"lock", "pay", "credit", "add"}
 
 
-@pytest.mark.unit
 def test_a_deleted_index_affects_its_model(tmp_path):
     model = "class Member(Base):\n    email = Column()\n"
     (tmp_path / "models.py").write_text(model + "index = Index('one', Member.email, unique=True)")
@@ -266,7 +256,6 @@ def test_a_deleted_index_affects_its_model(tmp_path):
 
 
 @pytest.mark.parametrize("decorator", ["invariant", "fixture(name='paid')"])
-@pytest.mark.unit
 def test_what_pytest_may_call_for_any_test_affects_all_requests(tmp_path, decorator):
     impact = impact_of_new_credit(tmp_path, {"conftest.py": f"{IMPORT}@{decorator}\ndef pay(): credit()"})
     assert "which may be registered by @" in impact.reason_for_all
@@ -332,7 +321,6 @@ USERS_OF_WALLET = {"Wallet", "by_name", "by_relation", "by_reverse_relation"}
         ("filter", {"money", "by_page", "lost"}),
     ],
 )
-@pytest.mark.unit
 def test_an_edit_to_a_model_or_a_template_affects_only_what_can_use_it(tmp_path, edited, expected):
     impact = impact_in(tmp_path, {name: source.replace(f'"{edited}"', '"new"') for name, source in SHOP.items()})
     assert (code_of(impact), reasons_of(impact)) == (expected, [])
@@ -347,7 +335,6 @@ def test_an_edit_to_a_model_or_a_template_affects_only_what_can_use_it(tmp_path,
         ("class Base(DeclarativeBase): ...\nclass Base(View): ...", False),
     ],
 )
-@pytest.mark.unit
 def test_a_class_is_a_model_if_its_base_in_the_project_is_one(tmp_path, bases, is_model):
     files = {
         "shop/bases.py": bases,
@@ -358,13 +345,11 @@ def test_a_class_is_a_model_if_its_base_in_the_project_is_one(tmp_path, bases, i
 
 
 @pytest.mark.parametrize(("field", "kind"), [("models.TextField()", "MODEL"), ("forms.CharField()", "CLASS")])
-@pytest.mark.unit
 def test_a_class_with_a_base_of_a_library_is_a_model_if_it_has_a_field_of_one(field, kind):
     definitions = definitions_in("models.py", parse(f"class Note(Stamped): text = {field}".encode()), Modules([]))
     assert definitions[-1].kind.name == kind
 
 
-@pytest.mark.unit
 def test_a_constant_of_a_module_that_is_handed_around_affects_what_may_read_it(tmp_path):
     bodies = {
         "shows_it": "render('limit.html', {'conf': conf})",
@@ -382,14 +367,12 @@ def test_a_constant_of_a_module_that_is_handed_around_affects_what_may_read_it(t
     assert code_of(impact_in(tmp_path, files)) == {"shows_it", "gets_it", "gets_any"}
 
 
-@pytest.mark.unit
 def test_a_new_registration_affects_only_its_view(tmp_path):
     source = "class Orders: ...\nclass Users: ...\nrouter.register('new', Orders)\nrouter.register('users', Users)"
     impact = impact_in(tmp_path, {"api.py": source})
     assert (code_of(impact), reasons_of(impact)) == ({"Orders"}, [])
 
 
-@pytest.mark.unit
 def test_a_callback_in_a_registration_affects_its_view(tmp_path):
     source = "class Pay: ...\napp.add_url_rule('/', view_func=Pay.as_view('pay', on_conflict=credit))"
     impact = impact_of_new_credit(tmp_path, {"app.py": IMPORT + source})
@@ -397,12 +380,10 @@ def test_a_callback_in_a_registration_affects_its_view(tmp_path):
 
 
 @pytest.mark.parametrize(("package", "is_named"), [("site/__init__.py", False), ("site/manage.py", True)])
-@pytest.mark.unit
 def test_a_module_with_the_name_of_one_of_python_is_named_only_if_it_can_hide_that(package, is_named):
     assert bool(Modules([package, "site/profile/views.py"]).named("profile.views")) == is_named
 
 
-@pytest.mark.unit
 def test_tests_and_fixtures_are_affected_through_their_source(tmp_path):
     files = {
         "conftest.py": IMPORT + "@pytest.fixture\ndef app(): return App(on_conflict=credit)",
@@ -473,7 +454,6 @@ urlpatterns = [path("same", same), path("edited", edited), path("lambda", lambda
 """
 
 
-@pytest.mark.unit
 def test_each_request_that_uses_affected_code_is_affected_and_the_code_is_otherwise_the_same(watched):
     module, run_test = watched(VIEWS)
     assert run_test(module.same, module.edited, module.same).is_affected == [False, True, False]
@@ -483,14 +463,12 @@ def test_each_request_that_uses_affected_code_is_affected_and_the_code_is_otherw
     assert (module.edited(), module.edited.__doc__, module.Edited().name) == ("new", "Text.", "pay")
 
 
-@pytest.mark.unit
 def test_affected_code_outside_of_a_request_affects_the_later_requests_of_its_test(watched):
     module, run_test = watched(VIEWS)
     assert run_test(module.same, (module.edited,), module.same).is_affected == [False, True]
     assert run_test(module.same).is_affected == [False]
 
 
-@pytest.mark.unit
 def test_a_module_that_was_imported_before_the_watch_is_marked_in_place(watched):
     source = "class Model: ...\nclass Wallet(Model):\n def add(self): return 'new'\n def same(self): ..."
     module, run_test = watched(source, is_early=True)
@@ -501,13 +479,11 @@ def test_a_module_that_was_imported_before_the_watch_is_marked_in_place(watched)
 @pytest.mark.parametrize(
     ("source", "reason"), [(VIEWS, "cannot be watched"), ("FILE = 'site.yml'", "read it on import")]
 )
-@pytest.mark.unit
 def test_what_an_early_import_may_have_done_affects_all_requests(watched, source, reason):
     _, run_test = watched(source, other_files={"site.yml": "new"}, is_early=True)
     assert reason in run_test().reason
 
 
-@pytest.mark.unit
 def test_a_mark_adds_no_line_to_the_coverage(watched):
     module, _ = watched("def ship(request):\n if request:\n  return 'new'\nurlpatterns = [each for each in [ship]]")
     lines = set()
@@ -524,7 +500,6 @@ def test_a_mark_adds_no_line_to_the_coverage(watched):
     assert lines == {2}
 
 
-@pytest.mark.unit
 def test_any_other_file_matters_once_it_is_opened(watched, tmp_path):
     _, run_test = watched("", other_files={"shop/credit.sql": "new", "bank/credit.sql": ""})
     read, read_other = ((tmp_path / name / "credit.sql").read_text for name in ("shop", "bank"))
@@ -534,7 +509,6 @@ def test_any_other_file_matters_once_it_is_opened(watched, tmp_path):
     assert run_test(list).reason == "shop/credit.sql has changed, and the tests have opened it"  # it may be cached
 
 
-@pytest.mark.unit
 def test_a_file_that_the_application_opens_for_a_test_may_be_cached_for_any_request(watched, tmp_path):
     module, run_test = watched("def load(path): path.read_text()", other_files={"sql/credit.sql": "new"})
     outcome = run_test((lambda: module.load(tmp_path / "sql/credit.sql"),))
@@ -544,20 +518,17 @@ def test_a_file_that_the_application_opens_for_a_test_may_be_cached_for_any_requ
 @pytest.mark.parametrize(
     ("pattern", "may_have_read"), [("*.sql", True), ("queries", True), ("queries/*", True), ("*.csv", False)]
 )
-@pytest.mark.unit
 def test_an_early_import_may_have_found_a_file_by_a_wildcard(watched, pattern, may_have_read):
     _, run_test = watched(f"FILES = {pattern!r}", other_files={"queries/credit.sql": "new"}, is_early=True)
     assert bool(run_test().reason) == may_have_read
 
 
-@pytest.mark.unit
 def test_a_function_that_only_returns_may_run_on_import(watched):
     source = "def limit(): return 'new'\nLIMIT = limit()\ndef limited(request=None): LIMIT\ndef same(request=None): ..."
     module, run_test = watched(f"{source}\nurlpatterns = [each for each in (limited, same)]")
     assert run_test(module.same, module.limited).is_affected == [False, True]
 
 
-@pytest.mark.unit
 def test_a_request_that_renders_an_edited_template_is_affected_whatever_names_it(watched):
     _, run_test = watched("", other_files={"templates/edited.html": "new"})
     pages = {"edited.html": "", "same.html": "", "child.html": "{% extends parent %}"}
@@ -575,7 +546,6 @@ def test_a_request_that_renders_an_edited_template_is_affected_whatever_names_it
     ],
     ids=["called on import", "registered on import", "outdated copy"],
 )
-@pytest.mark.unit
 def test_a_request_is_affected_if_the_marks_prove_nothing(watched, source, installed, expected):
     module, run_test = watched(source, installed)
     outcome = run_test(module.same)
@@ -583,7 +553,6 @@ def test_a_request_is_affected_if_the_marks_prove_nothing(watched, source, insta
     assert expected in outcome.reason
 
 
-@pytest.mark.unit
 def test_git_lists_edited_deleted_and_untracked_files_but_no_ignored_ones(tmp_path):
     for name in ("edited.py", "deleted.py", "same.py"):
         (tmp_path / name).write_text("old")
@@ -604,7 +573,7 @@ def test_git_lists_edited_deleted_and_untracked_files_but_no_ignored_ones(tmp_pa
         working_tree("--output=x", tmp_path)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_the_requests_of_an_edited_view_are_examined(project):
     shop = project("django_shop")
     (shop.directory / ".gitignore").write_text("__pycache__\n")

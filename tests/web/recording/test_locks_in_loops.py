@@ -9,7 +9,6 @@ from fencepost.web.recording.traces import RequestTrace
 SHELF = sqlalchemy.table("shelf", sqlalchemy.column("places"))
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("statement", "locks"),
     [

@@ -13,8 +13,6 @@ from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.traces import RequestTrace
 from tests.web.repositories import commit_all, git
 
-pytestmark = pytest.mark.unit
-
 VIEWS = "def pay(request=None): return 'old'\ndef visit(request=None): ...\n"
 
 

@@ -9,8 +9,6 @@ from fencepost.web.data.obstacles import Blocked, FailsAlone
 from fencepost.web.regression.fixture import ReplayFixture
 from tests.web.reporting.samples import examined, report_of, results_of
 
-pytestmark = pytest.mark.unit
-
 
 def examine_with(obstacle):
     endpoint = examined()

@@ -64,7 +64,7 @@ def sources(seed):
             yield each.regression_test + "\n".join(examination_lines(either([], [text(), text()]))) + "\n"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_ruff_accepts_each_test_as_it_is_written(tmp_path):
     for number, source in enumerate(itertools.chain.from_iterable(map(sources, range(40)))):
         (tmp_path / f"test_{number}.py").write_text(source, encoding="utf-8")

@@ -18,7 +18,7 @@ from tests.web.regression.support import finding, outcomes
 BUYING = "checks/sales/test_sales.py::Buying::test_needs_a_login"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
     kiosk = project("django_kiosk")
     kiosk.run_plain("checks/races", "--strict-markers", "--junitxml=outcomes.xml")

@@ -66,7 +66,7 @@ def replay(tmp_path, listener, reply):
     return run
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_every_backend_is_shared_by_its_location(replay, tmp_path):
     aliases = ["default", "dummy", "files", "redis", "same redis"]
@@ -81,7 +81,7 @@ def test_every_backend_is_shared_by_its_location(replay, tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_command_of_a_server_is_one_step(replay):
     def use(caches):
         cache = caches["redis"]
@@ -97,13 +97,13 @@ def test_each_command_of_a_server_is_one_step(replay):
     assert operations == ["set_many", "incr", "get", "add", "get", "delete_many", "get_many"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_method_of_one_backend_is_not_imitated(replay):
     outcome = replay(lambda caches: hasattr(caches["files"], "cache_suffix"))
     assert outcome.obstacle.startswith("uses FileBasedCache.cache_suffix, which is not part of Django's cache API")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 @pytest.mark.parametrize("alias", ["redis", "django-redis"])
 def test_a_cache_in_redis_uses_that_of_the_examiner_if_there_is_one(replay, listener, alias):
@@ -127,7 +127,7 @@ def replay_with_cachelib(reply):
     return run
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.essential
 def test_every_backend_of_cachelib_is_shared(replay_with_cachelib, tmp_path, listener):
     caches = [
@@ -148,7 +148,7 @@ def test_every_backend_of_cachelib_is_shared(replay_with_cachelib, tmp_path, lis
     assert is_untouched(listener)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_operation_of_cachelib_is_one_step(replay_with_cachelib):
     cache = cachelib.SimpleCache()
     cache.set("of the test", 5, timeout=0)
@@ -195,7 +195,7 @@ def test_the_versions_of_memoized_functions_take_no_steps_of_their_own(replay_wi
     assert [step.operation for step in steps] == ["get_many", "get_many", "get"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("clock", "request_time"),
     [

@@ -16,8 +16,6 @@ from fencepost.web.recording.edits.marks import MarkingLoader
 from fencepost.web.recording.edits.modules import Modules
 from fencepost.web.replay.edits import apply_edits
 
-pytestmark = pytest.mark.unit
-
 SOURCE = """\
 import sys
 def make(floor):

@@ -53,7 +53,7 @@ def services(monkeypatch):
     return module
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_incorrect_view_is_found_and_no_correct_one(project):
     outcome = project("django_effects").run("-v")
     assert outcome.symptoms() == {
@@ -263,7 +263,7 @@ def test_a_call_that_fails_and_a_spy_are_no_effects(services):
         assert replayed(call).messages == []
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_mock_that_runs_out_of_results_raises_nothing(services):
     with mock.patch("services.charge", side_effect=["ok"]), mock.patch("services.new_code", side_effect=[1]):
         assert replayed(lambda: [services.charge(), services.charge()]).value == ["ok", "ok"]
@@ -277,7 +277,7 @@ def test_an_assertion_in_a_mock_ends_the_replay(services, side_effect):
         assert replayed(services.new_code).obstacle.startswith("fails an assertion in a mock of its test (")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_named_function_is_stubbed_unless_the_test_has_mocked_it(services):
     outcome = replayed(lambda: services.settle(1), {"services.settle": "stubbed"})
     assert (calls(outcome), outcome.value) == ([(CALL, "services.settle(1)", "")], "stubbed")

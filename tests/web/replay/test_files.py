@@ -21,7 +21,7 @@ from fencepost.web.replay.sandbox import ReplaySandbox
 from tests.waiting import eventually
 from tests.web.replays import in_replay
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 
 def fill(directory):

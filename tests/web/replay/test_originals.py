@@ -11,8 +11,6 @@ from django.db import transaction
 
 from fencepost.web.replay.effects.originals import may_leave_process
 
-pytestmark = pytest.mark.unit
-
 queue = Celery(broker="memory://")
 
 

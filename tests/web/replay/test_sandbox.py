@@ -109,7 +109,7 @@ WRITES = {
 }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("write", WRITES.values(), ids=WRITES)
 def test_a_write_is_stopped_and_names_its_file_and_line(sandboxed, precious, scratch, monkeypatch, write):
     this_file = relative_path(__file__)
@@ -118,7 +118,7 @@ def test_a_write_is_stopped_and_names_its_file_and_line(sandboxed, precious, scr
     assert f"the file {precious} ({this_file}:" in obstacle
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_temporary_files_and_reads_are_allowed(sandboxed, precious):
     def work():
         directory = Path(tempfile.mkdtemp())
@@ -136,7 +136,7 @@ def test_temporary_files_and_reads_are_allowed(sandboxed, precious):
     assert (outcome.obstacle, outcome.value) == ("", 4)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["ab", "r+b"])
 def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
     with precious.open(mode, buffering=0) as file:
@@ -145,7 +145,7 @@ def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
     assert obstacle == f"writes the file {precious}, which was already open"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_output_and_logs_are_discarded(sandboxed, precious, tmp_path, capfd):
     log = tmp_path / "application.log"
 
@@ -165,14 +165,14 @@ def test_output_and_logs_are_discarded(sandboxed, precious, tmp_path, capfd):
     assert capfd.readouterr() == ("", "")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_python_need_not_have_memfd_create(sandboxed, precious, monkeypatch):
     monkeypatch.delattr("posix.memfd_create", raising=False)
     with precious.open("ab", buffering=0) as file:
         assert sandboxed(lambda: file.write(b"x")).obstacle.startswith("writes the file")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_upload_can_be_read_after_the_test_has_read_it(sandboxed):
     with tempfile.TemporaryFile(buffering=0) as upload:
         upload.write(b"header, body")
@@ -184,7 +184,7 @@ def test_an_upload_can_be_read_after_the_test_has_read_it(sandboxed):
         assert os.pread(upload.fileno(), 99, 0) == b"header, body"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_write_to_a_mapped_file_is_stopped(sandboxed, precious):
     with precious.open("r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
         assert sandboxed(lambda: memory[:3]).value == b"pre"
@@ -193,7 +193,7 @@ def test_a_write_to_a_mapped_file_is_stopped(sandboxed, precious):
     assert str(precious) in obstacle
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("journal", ["delete", "wal"])
 def test_an_open_sqlite_connection_is_not_used(sandboxed, tmp_path, journal):
     with contextlib.closing(sqlite3.connect(tmp_path / "db", isolation_level=None)) as connection:
@@ -219,7 +219,7 @@ def connect_in_c(address):
     return LIBC.connect(LIBC.socket(socket.AF_INET, socket.SOCK_STREAM, 0), packed, len(packed))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("connect", "reason"),
     [
@@ -252,26 +252,26 @@ OWN_LOOKUPS = {
 }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(("look_up", "answer"), OWN_LOOKUPS.values(), ids=OWN_LOOKUPS)
 def test_the_own_name_is_answered_with_loopback(sandboxed, look_up, answer):
     outcome = sandboxed(lambda: look_up(socket.gethostname()))
     assert (outcome.obstacle, outcome.value) == ("", answer)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["gethostbyname", "gethostbyname_ex", "gethostbyaddr"])
 def test_the_look_up_of_another_host_is_stopped(sandboxed, name):
     assert sandboxed(lambda: getattr(socket, name)("127.0.0.2")).obstacle.startswith("looks up the host 127.0.0.2 (")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_mocked_look_up_keeps_its_answer(sandboxed, monkeypatch):
     monkeypatch.setattr(socket, "gethostbyname", lambda _: "mocked")
     assert sandboxed(lambda: socket.gethostbyname(socket.gethostname())).value == "mocked"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_datagram_is_stopped(sandboxed):
     with socket.socket(type=socket.SOCK_DGRAM) as server:
         server.bind(("127.0.0.1", 0))
@@ -281,13 +281,13 @@ def test_a_datagram_is_stopped(sandboxed):
         assert is_untouched(server)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_another_database_behind_the_proxy_is_refused(sandboxed, tmp_path):
     outcome = sandboxed(lambda: psycopg2.connect(host=str(tmp_path), port=1, dbname="shop"))
     assert outcome.obstacle.startswith("connects to the database shop at ")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("use", [lambda client: client.sendall(b"x"), lambda client: client.recv(1)], ids="wr")
 def test_the_use_of_an_open_connection_is_noticed(sandboxed, listener, use):
     host, port = listener.getsockname()
@@ -297,7 +297,7 @@ def test_the_use_of_an_open_connection_is_noticed(sandboxed, listener, use):
         assert is_untouched(server)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_open_pipe_is_neither_written_nor_read(sandboxed):
     reading, writing = os.pipe()
     with open(reading, "rb", buffering=0) as reader, open(writing, "wb", buffering=0) as writer:
@@ -307,7 +307,7 @@ def test_an_open_pipe_is_neither_written_nor_read(sandboxed):
         assert reader.read(99) == b"of the test"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("start", "reason"),
     [
@@ -334,7 +334,7 @@ def late_import(tmp_path, monkeypatch):
     return write
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_an_import_finds_the_libraries_that_it_would_in_the_test(sandboxed, late_import):
     names = ["c", "m", "z", "no-such-library"]
     view = late_import(f"from ctypes.util import find_library\nRESULT = list(map(find_library, {names}))")
@@ -342,7 +342,7 @@ def test_an_import_finds_the_libraries_that_it_would_in_the_test(sandboxed, late
     assert (outcome.obstacle, outcome.value) == ("", list(map(ctypes.util.find_library, names)))
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="macOS needs no program for that")
 def test_a_library_is_found_outside_of_the_cache_of_the_loader(sandboxed, tmp_path, monkeypatch):
     (tmp_path / "libprinter.so").write_text("INPUT(libprinter.so.1)")
@@ -351,7 +351,7 @@ def test_a_library_is_found_outside_of_the_cache_of_the_loader(sandboxed, tmp_pa
     assert sandboxed(lambda: ctypes.util.find_library("printer")).value == str(tmp_path / "libprinter.so.1")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("question", ["platform.platform", "platform.architecture", "uuid.getnode"])
 def test_a_question_about_the_machine_needs_no_program(sandboxed, late_import, monkeypatch, question):
     monkeypatch.setattr(platform, "_uname_cache", None)
@@ -363,19 +363,19 @@ def test_a_question_about_the_machine_needs_no_program(sandboxed, late_import, m
     assert outcome.value
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_mocked_answer_about_the_machine_stays(sandboxed, monkeypatch):
     monkeypatch.setattr(ctypes.util, "find_library", lambda _: "mocked")
     assert sandboxed(lambda: ctypes.util.find_library("c")).value == "mocked"
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_any_other_program_of_an_import_is_stopped_and_names_the_module(sandboxed, late_import, precious):
     view = late_import(f"import subprocess\nsubprocess.run(['rm', '{precious}'])")
     assert sandboxed(view).obstacle.startswith("starts the program rm while it imports printer (")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_signal_is_stopped(sandboxed):
     with subprocess.Popen([sys.executable, "-Sc", "input()"], stdin=subprocess.PIPE) as process:
         assert sandboxed(lambda: os.kill(process.pid, 9)).obstacle.startswith("sends a signal to another process")
@@ -383,7 +383,7 @@ def test_a_signal_is_stopped(sandboxed):
     assert process.returncode == 0
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.skipif(not kernel.landlock_version(), reason="the kernel has no Landlock")
 def test_the_kernel_refuses_a_write_of_c_code(sandboxed, precious):
     def write():
@@ -392,7 +392,7 @@ def test_the_kernel_refuses_a_write_of_c_code(sandboxed, precious):
     assert sandboxed(write).value == (-1, -1)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.skipif(not kernel.landlock_version(), reason="the kernel has no Landlock")
 def test_the_kernel_refuses_a_program_of_c_code(sandboxed):
     assert os.waitstatus_to_exitcode(sandboxed(lambda: LIBC.system(b"exit 0")).value) == 127

@@ -35,8 +35,6 @@ from tests.web.reporting.samples import (
     whole_suite,
 )
 
-pytestmark = pytest.mark.unit
-
 FILE = Path("accepted.toml")
 OTHER_TEST = "test_shop.py::test_other"
 UNSUPPORTED = {"PUT /report": blocked(UnsupportedStack("uses several databases"))}

@@ -19,8 +19,6 @@ from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.reporting import json_report
 from tests.web.reporting.samples import blocked, examined, race, report_of, results_of, text_of, whole_suite
 
-pytestmark = pytest.mark.unit
-
 
 def failing(*obstacles):
     return {f"PUT /{number}": blocked(obstacle) for number, obstacle in enumerate(obstacles, start=1)}

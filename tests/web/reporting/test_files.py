@@ -15,8 +15,6 @@ from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import write_results
 from tests.web.reporting.samples import accepting, blocked, crash, race, report_of, results_of, text_of
 
-pytestmark = pytest.mark.unit
-
 DIRECTORY = Path("results")
 GITHUB = {"GITHUB_ACTIONS": "true"}
 

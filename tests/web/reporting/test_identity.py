@@ -17,8 +17,6 @@ from fencepost.web.data.writes import DirectCall
 from fencepost.web.explanation.trails import trail_of
 from tests.web.reporting.samples import examined, race, report_of, whole_suite
 
-pytestmark = pytest.mark.unit
-
 TEMPLATE = """\
 def {helper}({parameter}):
     '''{text}'''
@@ -112,6 +110,7 @@ class Project:
 EDITS = ["url", "parameter", "view", "helper", "text", "annotation", "order", "unit test"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(150))
 def test_no_harmless_edits_make_a_race_new_but_a_lost_lock_does(tmp_path, seed):
     rng = random.Random(seed)

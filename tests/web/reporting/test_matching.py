@@ -11,8 +11,6 @@ from fencepost.web.data.findings import Scenario
 from fencepost.web.data.results import Pairs
 from tests.web.reporting.samples import accepting, examined, race, report_of, results_of, text_of, trail, whole_suite
 
-pytestmark = pytest.mark.unit
-
 HARMS = [
     None,
     {},
@@ -56,6 +54,7 @@ class Suite:
         return parse(render(self.run(entries, **order).acceptance.updated_entries(with_notes=False)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100))
 def test_no_order_and_no_rename_makes_a_race_new_but_a_lost_lock_does(seed):
     suite = Suite(random.Random(seed))

@@ -6,15 +6,11 @@ import time
 from types import SimpleNamespace
 from unittest import mock
 
-import pytest
-
 from fencepost.findings.display import Display
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Collect, Goal
 from fencepost.web.reporting.monitor import Monitor
 from tests.web.reporting.samples import crash, race, report_of, results_of
-
-pytestmark = pytest.mark.unit
 
 
 def output_of_waiting(seconds, *, is_terminal):

@@ -12,8 +12,6 @@ from fencepost.web.reporting.files import accept_findings, write_results
 from fencepost.web.reporting.reach import Effort
 from tests.web.reporting.samples import TEST, crash, examined, race, report_of, results_of, whole_suite
 
-pytestmark = pytest.mark.unit
-
 OTHER_TEST = "test_shop.py::test_other"
 PAIR = race(scenario=Scenario.PAIR, other_test=OTHER_TEST)
 
@@ -57,6 +55,7 @@ PARTIAL_RUNS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("finding", "partial"), PARTIAL_RUNS.values(), ids=PARTIAL_RUNS)
 def test_a_partial_run_deletes_nothing(finding, partial):
     assert run(finding) == (1, 1)

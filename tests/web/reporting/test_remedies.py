@@ -9,8 +9,6 @@ from fencepost.web.data.results import Results
 from fencepost.web.data.rules import Rule
 from tests.web.reporting.samples import KINDS, blocked, report_of, text_of
 
-pytestmark = pytest.mark.unit
-
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_run_that_has_examined_nothing_does_not_offer_to_accept_that(kind):

@@ -19,8 +19,6 @@ from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
 
-pytestmark = pytest.mark.unit
-
 MYSQL = UnsupportedStack("uses MySQL, which is not supported")
 
 

@@ -15,9 +15,6 @@ from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.verdict import Doubt
 from tests.web.reporting.samples import KINDS, blocked, examined, race, report_of, results_of, text_of, whole_suite
 
-pytestmark = pytest.mark.unit
-
-
 # Beside a healthy endpoint, one is: not examined; partly examined; accepted; in a project that only uses SQLite.
 STATUSES = {
     obstacles.Unsuitable: (0, 0, 0, 0),

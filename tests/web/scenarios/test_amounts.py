@@ -7,8 +7,6 @@ import pytest
 from fencepost.web.data.units import Ending, Outcome
 from fencepost.web.scenarios.amounts import amounts_in, unexplained
 
-pytestmark = pytest.mark.unit
-
 
 def amounts_of(body):
     return amounts_in(Outcome(Ending.ACCEPTED, "200", body=json.dumps(body), is_json=True))

@@ -18,7 +18,7 @@ def errors(outcome):
     return found
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_request_for_another_row_shows_write_skew(project):
     outcome = project("django_rivals").run(*MADE_UP, "-k", "not test_enter and not test_lend")
     assert errors(outcome) == {
@@ -31,7 +31,7 @@ def test_a_request_for_another_row_shows_write_skew(project):
     assert "note: B is the test's request, for a copy of its row of club_invoice\n" in outcome.summary
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_key_hides_no_limit_a_limit_need_not_refuse_and_a_list_may_deadlock(project):
     outcome = project("django_rivals").run(*MADE_UP, "-k", "test_enter or test_lend")
     assert errors(outcome) == {
@@ -47,13 +47,13 @@ def test_a_key_hides_no_limit_a_limit_need_not_refuse_and_a_list_may_deadlock(pr
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_two_rows_are_raced_even_if_the_second_request_only_sets_a_further_time(project):
     (finding,) = project("django_rivals").run("test_last_sibling.py").report["findings"]
     assert (finding["contest"], finding["affects"]) == ("two rows", ["club_club.all_approved_at"])
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_adapter_changes_a_key_and_reverses_a_list(project):
     outcome = project("sqlalchemy_rivals").run()
     of_rivals = [each for each in outcome.report["findings"] if each["harmful"] and each["scenario"] == "rival"]
@@ -90,7 +90,7 @@ def test_a_deletion_is_no_excuse_if_the_other_request_has_completed_the_row(proj
     ]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_two_accepted_requests_race_if_one_gets_the_other_refused(project):
     selection = ["test_recorded.py::test_ship", "test_recorded.py::test_cancel"]
     outcome = project("django_rivals").run(*selection, "--fencepost-pairs=1")
@@ -100,7 +100,7 @@ def test_two_accepted_requests_race_if_one_gets_the_other_refused(project):
     assert [each["endpoints"] for each in pairs["not_staged"]] == [["POST /right_set_remark/<int:pk>"]]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "tests",
     [

@@ -44,7 +44,7 @@ def check_findings(outcome):
     assert "pairs:    5 raced, 1 could not be staged" in outcome.summary
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_requests_of_different_tests_race_on_the_same_rows(project):
     outcome = project("django_pairs").run()
     check_findings(outcome)
@@ -77,7 +77,6 @@ def test_the_regression_tests_of_pairs_pass_after_the_fixes(project):
     assert market.run_regression_tests() == ([], 3)
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("seed", range(20))
 def test_each_conflict_is_chosen_once_or_counted(seed, monkeypatch):
     monkeypatch.setattr(pools, "MAX_MEMBERS", 5)
@@ -105,7 +104,6 @@ def test_each_conflict_is_chosen_once_or_counted(seed, monkeypatch):
     assert not any(member.checkpoint.is_open for member in members)
 
 
-@pytest.mark.unit
 def test_two_requests_are_paired_although_many_others_lie_between_them():
     footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
     footprints = [footprint, *[Footprint()] * 20, footprint]
@@ -113,7 +111,6 @@ def test_two_requests_are_paired_although_many_others_lie_between_them():
     assert chosen_by(Pool(None), members) == [("0", "21")]
 
 
-@pytest.mark.unit
 def test_two_partners_take_nothing_from_the_budget_and_are_not_counted_as_left_out():
     footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
     members = [member_with(name, footprint, is_partner=name != "edited") for name in ("a", "b", "edited")]
@@ -122,7 +119,6 @@ def test_two_partners_take_nothing_from_the_budget_and_are_not_counted_as_left_o
     assert narrowed.left_out == {("b", "edited")}
 
 
-@pytest.mark.unit
 def test_a_line_that_saves_a_whole_row_meets_each_writer_that_the_budget_allows():
     def members():
         saver = member_with("saver", Footprint(written_back={("t", "a"): "line", ("t", "b"): "line"}))
@@ -133,7 +129,6 @@ def test_a_line_that_saves_a_whole_row_meets_each_writer_that_the_budget_allows(
     assert (chosen_by(pool, members()), pool.left_out) == ([("a", "saver")], {("b", "saver")})
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(("events", "pairs"), [("12", [("hook",)]), ("11", [])])
 def test_two_payloads_are_paired_if_they_have_only_some_new_rows_in_common(events, pairs):
     tables = frozenset({"event", "transfer"})
@@ -142,7 +137,6 @@ def test_two_payloads_are_paired_if_they_have_only_some_new_rows_in_common(event
     assert chosen_by(Pool(None), members) == pairs
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("seed", range(20))
 def test_a_swap_permutes_its_values(seed):
     rng = random.Random(seed)
@@ -154,7 +148,6 @@ def test_a_swap_permutes_its_values(seed):
     assert all(swap.inverse["t.id"][new] == old for old, new in values.items())
 
 
-@pytest.mark.unit
 def test_a_bug_of_fencepost_is_not_taken_for_rows_that_do_not_fit():
     def failing_with(obstacle):
         return SimpleNamespace(run=mock.Mock(side_effect=obstacle), recover=lambda _parts: None)
@@ -164,6 +157,5 @@ def test_a_bug_of_fencepost_is_not_taken_for_rows_that_do_not_fit():
         _works_alone(failing_with(InternalFailure("has hit a bug")), None, None)
 
 
-@pytest.mark.unit
 def test_only_the_set_clause_assigns():
     assert assigned_columns("""UPDATE t SET "a" = 'x = 1 WHERE', b=2 WHERE c = 3""") == {"a", "b"}

@@ -13,8 +13,6 @@ from fencepost.web.service.coordinator import Coordinator
 from tests.web.reporting.samples import report_of
 from tests.web.service.support import drain, obstacles, submit, unit
 
-pytestmark = pytest.mark.unit
-
 PAY = unit("pay", "w", is_affected=True)
 VISIT = unit("visit", "v")
 

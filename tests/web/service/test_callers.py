@@ -38,7 +38,6 @@ def rule_after(runs, tables="t", **changes):
     return rule
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("runs", "rule"),
     [
@@ -56,14 +55,12 @@ def test_callers_vouch_for_a_race_only_as_far_as_all_of_them_protect_its_writes(
     assert rule_after(runs) is rule
 
 
-@pytest.mark.unit
 def test_a_lock_is_no_proof_against_another_endpoint_and_an_exception_may_be_caught():
     assert rule_after([run("fR", CERTAIN)], scenario=Scenario.PAIR) is Rule.CALLER
     assert rule_after([run("fR", NONE)], is_exception=True) is Rule.CALLER
     assert rule_after([], is_exception=True) is Rule.HARM
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("commits", "symptom", "rule"),
     [
@@ -78,7 +75,6 @@ def test_a_caller_vouches_for_a_crash_with_one_transaction_around_all_writes(com
     assert rule_after(runs, "tu", scenario=Scenario.CRASH, symptom=symptom) is rule
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(("tables", "is_listed"), [("t", False), ("tu", True)])
 def test_a_function_that_cannot_be_replayed_is_listed_unless_a_caller_has_made_all_of_its_writes(tables, is_listed):
     missed = {write("f", table) for table in tables}
@@ -88,7 +84,6 @@ def test_a_function_that_cannot_be_replayed_is_listed_unless_a_caller_has_made_a
     assert ("f" in results.endpoints) is is_listed
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("protection", [POSSIBLE, CERTAIN])
 @pytest.mark.parametrize(("column", "is_error"), [("product.stock", True), ("product.views", False)])
 def test_a_caller_whose_own_race_does_the_same_harm_vouches_for_nothing(protection, column, is_error):

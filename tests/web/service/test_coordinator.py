@@ -19,8 +19,6 @@ from fencepost.web.service.coordinator import Coordinator
 from fencepost.web.service.deduplication import MAX_ATTEMPTS
 from tests.web.service.support import advance, drain, is_reached, note_of, obstacles, offer, reviews_of, submit
 
-pytestmark = pytest.mark.unit
-
 
 def test_each_request_has_a_stage_before_any_has_two_and_fixtures_come_last():
     coordinator = Coordinator(Options())

@@ -16,8 +16,6 @@ from fencepost.web.data.rules import Rule
 from fencepost.web.execution.changes import Change, ChangeType
 from fencepost.web.service import fixes
 
-pytestmark = pytest.mark.unit
-
 
 def finding(rule=Rule.HARM, subject="seats"):
     return Finding(

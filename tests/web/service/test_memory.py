@@ -22,7 +22,6 @@ def release_one_fork(coordinator):
     measure(coordinator, Pressure.TIGHT, Pressure.TIGHT, Pressure.NONE)
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(("pressure", "jobs"), [(Pressure.TIGHT, 3), (Pressure.EXCEEDED, 1)])
 def test_the_tests_wait_sooner_near_the_budget(pressure, jobs):
     coordinator = Coordinator(Options(processes=3))
@@ -33,7 +32,6 @@ def test_the_tests_wait_sooner_near_the_budget(pressure, jobs):
     assert not is_reached(coordinator, Goal.ROOM)
 
 
-@pytest.mark.unit
 def test_near_the_budget_a_job_ends_before_the_next_begins():
     coordinator = Coordinator(Options())
     submit(coordinator, "a")
@@ -42,7 +40,6 @@ def test_near_the_budget_a_job_ends_before_the_next_begins():
     assert drain(coordinator, stages=2) == ["a", "a", "b", "b"]
 
 
-@pytest.mark.unit
 def test_no_fork_is_released_while_waiting_for_a_job_may_help():
     coordinator = Coordinator(Options())
     reader = offer(coordinator, "reader", "a")
@@ -61,7 +58,6 @@ def test_no_fork_is_released_while_waiting_for_a_job_may_help():
     assert is_reached(coordinator, Goal.ROOM)
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(("endpoint", "omissions"), [("a", {"the reader GET /a"}), ("b", set())])
 def test_a_released_reader_is_reported_only_if_a_note_needs_it(endpoint, omissions):
     coordinator = Coordinator(Options())
@@ -73,7 +69,6 @@ def test_a_released_reader_is_reported_only_if_a_note_needs_it(endpoint, omissio
     assert coordinator.results().omissions == omissions
 
 
-@pytest.mark.unit
 def test_a_note_that_cannot_wait_for_readers_is_reported():
     coordinator = Coordinator(Options())
     submit(coordinator, "a")
@@ -83,7 +78,6 @@ def test_a_note_that_cannot_wait_for_readers_is_reported():
     assert coordinator.results().omissions == {"the readers for a note at a"}
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("seed", range(20))
 def test_each_pair_of_a_large_budget_is_raced_or_reported_and_no_other_is_raced(seed):
     rng = random.Random(seed)
@@ -95,7 +89,7 @@ def test_each_pair_of_a_large_budget_is_raced_or_reported_and_no_other_is_raced(
     assert sorted([*raced, *(each.removeprefix("the pair ") for each in results.omissions)]) == sorted(expected)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_budget_that_holds_no_fork_still_examines_each_endpoint_and_says_what_is_left_out(project):
     shop = project("django_pairs")
     outcome = shop.run("--fencepost-max-memory=1M", "--fencepost-processes=1")
@@ -107,7 +101,7 @@ def test_a_budget_that_holds_no_fork_still_examines_each_endpoint_and_says_what_
     assert shop.run(advised, "--fencepost-processes=1").report["omitted_for_memory"] == []
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 @pytest.mark.parametrize("size", ["2", "0G"])
 def test_a_size_needs_a_unit_and_must_be_positive(size, project):
     outcome = project("flask_counter").run(f"--fencepost-max-memory={size}")

@@ -14,7 +14,6 @@ LOOKUP = INSERT._replace(verb=Verb.SELECT)
 PLAIN_READ = LOOKUP._replace(stack=(CallSite("app.py", 9, "page"),))
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("uses", "is_error"),
     [([LOOKUP, INSERT], False), ([LOOKUP, INSERT, PLAIN_READ], True), ([LOOKUP], True), ([INSERT], True), ([], True)],

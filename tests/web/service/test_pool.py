@@ -6,8 +6,6 @@ from fencepost.web.data.footprints import Footprint
 from fencepost.web.service.pool import MAX_MEMBERS, Pool
 from tests.web.scenarios.support import chosen_by, member_with
 
-pytestmark = pytest.mark.unit
-
 
 def partner(column, value="typed", **details):
     footprint = Footprint(changed=frozenset({("t", column)}), new_values={("t", column): value}, **details)

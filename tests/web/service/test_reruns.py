@@ -11,8 +11,6 @@ from fencepost.web.data.writes import ANY_COLUMN, Assignment, Use
 from fencepost.web.service import reruns
 from tests.web.service.support import unit
 
-pytestmark = pytest.mark.unit
-
 
 def test_nothing_is_recorded_unless_an_affected_unit_writes():
     units = [unit("page", reads="a", is_affected=True), unit("search", reads="a", is_affected=True, is_refused=True)]

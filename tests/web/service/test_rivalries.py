@@ -8,8 +8,6 @@ from fencepost.web.data.footprints import Footprint, Transition
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot, TableRows
 from fencepost.web.service.rivalries import asks_for_something_else, contested_column
 
-pytestmark = pytest.mark.unit
-
 STATE = ("orders", "state")
 
 

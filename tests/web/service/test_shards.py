@@ -16,14 +16,12 @@ from tests.web.service.support import run_suite
 SHARDS = [Shard(number, 3) for number in (1, 2, 3)]
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("text", ["", "2", "0/4", "5/4", "1/0", "-1/4", "1/2/3", "one/two"])
 def test_an_invalid_shard_is_refused(text):
     with pytest.raises(ConfigError, match="expected K/N"):
         Shard.parse(text)
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize("seed", range(10))
 def test_each_pair_of_a_whole_run_is_raced_or_counted_by_one_shard(seed):
     pairs, results = run_suite(seed, Options())
@@ -32,7 +30,6 @@ def test_each_pair_of_a_whole_run_is_raced_or_counted_by_one_shard(seed):
     assert sorted(pair for _, each in shares for pair in each.pairs.left_out) == sorted(results.pairs.left_out)
 
 
-@pytest.mark.unit
 def test_a_shard_keeps_the_obstacles_that_the_owner_may_not_meet():
     shard = next(each for each in SHARDS if not each.owns("POST /buy"))
     everywhere, in_pair, killed = Blocked("everywhere"), Blocked("in a pair"), Aborted("killed")
@@ -60,7 +57,7 @@ def test_the_shards_have_the_findings_of_one_run_and_leave_its_entries_alone(nam
     assert (suite.directory / "fencepost-accepted.toml").read_text() == accepted
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_the_shard_with_the_bug_fails_and_an_empty_share_passes(project):
     counter = project("flask_counter")
     outcomes = [counter.run("-k", "counting", f"--fencepost-shard={number}/2") for number in (1, 2)]

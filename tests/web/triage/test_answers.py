@@ -13,8 +13,6 @@ from fencepost.web.triage.failures import Failure, FailureCause
 from fencepost.web.triage.harm import Harm
 from tests.web.triage.samples import deleted, double_submit, inserted, run_of, updated
 
-pytestmark = pytest.mark.unit
-
 LINE = inserted("line")
 TAKEN = updated("job.state", "new", "taken")
 LIKED = updated("post.likes", "0", "1")

@@ -11,8 +11,6 @@ from fencepost.web.triage.evidence import proof_of_race
 from fencepost.web.triage.harm import Harm
 from tests.web.triage.samples import baseline_of, deleted, inserted, part_of, run_of, updated
 
-pytestmark = pytest.mark.unit
-
 RENAME = updated("song.title", "first round", "canon")
 DELETION = [deleted("song"), deleted("verse")]
 FEE = replace(inserted("fee", cents="500"), numbers=frozenset({"cents"}))

@@ -2,7 +2,7 @@
 
 import pytest
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 DJANGO_INVARIANTS = """
 import fencepost
@@ -96,7 +96,6 @@ def test_a_retry_or_a_request_of_any_test_tells_look_alike_races_apart(project):
     assert not any(endpoint["obstacles"] for endpoint in outcome.report["endpoints"].values())
 
 
-@pytest.mark.slow
 def test_the_finding_of_a_reader_in_another_worker_can_be_accepted_and_fixed(project):
     club = project("django_followers")
     club.keep_regression_tests(club.run("-n2", "-k", "earlier_reader or book", "--fencepost-accept"))

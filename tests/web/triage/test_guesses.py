@@ -21,7 +21,7 @@ def rules_of(outcome):
     return found
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_no_rule_and_no_filter_swallows_the_bug_that_was_written_for_it(project):
     outcome = project("django_guesses").run("test_dismissals.py")
     assert rules_of(outcome) == {
@@ -58,7 +58,6 @@ def test_no_rule_and_no_filter_swallows_the_bug_that_was_written_for_it(project)
     }
 
 
-@pytest.mark.unit
 def test_a_race_that_does_not_repeat_itself_is_a_note(monkeypatch):
     error = Harm(Symptom.LOST_UPDATE, "till").shown_by(Proof(Evidence.WRONG_VALUE))
     monkeypatch.setattr(races, "judge_race", mock.Mock(side_effect=[error, Rule.INCIDENTAL]))
@@ -67,7 +66,7 @@ def test_a_race_that_does_not_repeat_itself_is_a_note(monkeypatch):
     assert (result.harm.rule, result.harm.proof) == (Rule.UNCONFIRMED, error.proof)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_computed_date_is_a_value_and_a_time_from_the_clock_is_not(project):
     outcome = project("django_guesses").run("test_dates.py")
     assert outcome.symptoms() == {
@@ -104,7 +103,7 @@ def test_a_lost_renewal_goes_from_red_to_green(project):
     assert bakery.run("test_dates.py::test_view[renew]").exit_status == 0
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_caller_stands_in_only_for_the_writes_and_the_rows_that_it_protects(project):
     outcome = project("django_guesses").run("test_callers.py", "--fencepost-exclude=/lock_excluded")
     assert rules_of(outcome) == {
@@ -125,7 +124,7 @@ def test_a_caller_stands_in_only_for_the_writes_and_the_rows_that_it_protects(pr
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_what_writes_in_a_test_is_examined_or_else_counts_against_the_run(project):
     bakery = project("django_guesses")
     outcome = bakery.run("test_unseen.py", "--fencepost-accept")
@@ -146,7 +145,7 @@ def test_what_writes_in_a_test_is_examined_or_else_counts_against_the_run(projec
     assert outcome.exit_status == 0
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_finding_that_rests_on_a_guess_is_a_note(project):
     outcome = project("django_guesses").run("test_alarms.py", "--fencepost-pairs=6")
     assert rules_of(outcome) == {
@@ -159,7 +158,7 @@ def test_a_finding_that_rests_on_a_guess_is_a_note(project):
     assert not outcome.report["errors"]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_rival_that_only_its_borrowed_session_stops_gives_a_note(project):
     outcome = project("django_guesses").run("test_accounts.py")
     of_rivals = [each for each in outcome.report["findings"] if each["scenario"] == "rival"]
@@ -171,7 +170,7 @@ def test_a_rival_that_only_its_borrowed_session_stops_gives_a_note(project):
     assert outcome.symptoms() == {"POST /leave_staff": {"accepted-twice"}}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_mail_to_another_recipient_is_not_said_to_be_sent_twice(project):
     findings = project("django_guesses").run("test_mails.py").report["findings"]
     assert {each["message"] for each in findings if each["symptom"] == "mail-twice"} == {
@@ -180,6 +179,6 @@ def test_a_mail_to_another_recipient_is_not_said_to_be_sent_twice(project):
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_code_under_test_does_not_notice_that_it_is_recorded(project):
     assert "5 passed" in project("django_guesses").run("test_observers.py").output

@@ -27,7 +27,7 @@ def findings(tmp_path_factory):
     return {" and ".join(each["endpoints"]): each for each in Project(directory).run().report["findings"]}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_only_a_failed_upsert_and_a_late_save_are_errors(findings):
     assert {name: (each["symptom"], each["harmful"]) for name, each in findings.items()} == {
         "POST /join": ("server-error", True),
@@ -38,13 +38,13 @@ def test_only_a_failed_upsert_and_a_late_save_are_errors(findings):
     }
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_headline_claims_only_what_has_happened(findings):
     assert "both change choir_song," in findings["POST /discard/<title> and POST /rename/<title>"]["message"]
     assert findings["POST /fetch"]["message"].endswith("the answers are not those of a run without the race")
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_save_after_its_lock_is_blamed_on_the_function_that_joins_them(findings):
     finding = findings["POST /enter"]
     assert finding["location"]["function"] == "check_in"

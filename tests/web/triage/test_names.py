@@ -26,7 +26,7 @@ def rules_of(outcome, scenario="double_submit"):
     return {each["endpoints"][0]: (each["symptom"], each["rule"]) for each in findings}
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_what_a_view_does_decides_the_rank(project):
     outcome = project("django_refusals").run("-v")
     assert rules_of(outcome) == {

@@ -19,7 +19,7 @@ from fencepost.web.execution.names import is_named_like_log, is_statistic
 from fencepost.web.triage.values import is_typed
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_harm_is_told_from_noise(project):
     # Every request also creates the row of a settings singleton, which must not taint it.
     outcome = project("django_triage").run("test_club.py")
@@ -57,7 +57,7 @@ def test_harm_is_told_from_noise(project):
     assert "alert" in outcome.obstacles("POST /harmful/pay_and_alert")[0]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_rank_follows_the_consequence(project):
     report = project("django_consequences").run().report
     found = {}
@@ -149,14 +149,14 @@ def test_a_typed_value_may_be_stored_in_another_form(column, stored, expected):
     assert is_typed(column, stored, payload_of("application/json", "count=100", body.encode).words) is expected
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
     findings = project("django_triage").run("test_tab.py::test_settling").report["findings"]
     (pair,) = [each for each in findings if len(each["endpoints"]) == 2]
     assert (pair["symptom"], pair["harmful"]) == ("not-serializable", True)
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
     findings = project("django_triage").run("test_tab.py::test_printing").report["findings"]
     (finding,) = [each for each in findings if each["harmful"]]

@@ -13,7 +13,6 @@ def row_with(**content):
     return Change(ChangeType.INSERT, "entries", after=str(content), content={"kind": "plain", **content})
 
 
-@pytest.mark.unit
 @pytest.mark.parametrize(
     ("alone", "second", "is_state"),
     [

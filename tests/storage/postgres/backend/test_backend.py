@@ -14,6 +14,8 @@ from fencepost.schedules.footprints import OPAQUE
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.threads import ThreadHost
 
+pytestmark = pytest.mark.slow
+
 LOCK_FIRST = "UPDATE account SET balance = 0 WHERE id = 1"
 LOCK_SECOND = "UPDATE account SET balance = 0 WHERE id = 2"
 

@@ -18,6 +18,8 @@ from fencepost.storage.postgres import connection as own_connection
 from fencepost.storage.postgres.database import PostgresDatabase
 from fencepost.storage.postgres.saved_rows import SavedRows
 
+pytestmark = pytest.mark.slow
+
 VALUES = {
     "text": r"""E'it''s a \\ "quoted" 100% \n naïve 🦊 $1 %s'""",
     "bpchar": "'padded  '",

@@ -17,7 +17,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 import fencepost
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.slow
 
 FOR_UPDATE = " FOR UPDATE"
 
@@ -66,7 +66,6 @@ each_dbapi_driver = pytest.mark.parametrize(
 )
 
 
-@pytest.mark.slow
 @each_dbapi_driver
 def test_a_new_connection_for_each_call(url, connect):
     def redeem(lock, who):

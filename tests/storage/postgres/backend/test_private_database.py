@@ -21,6 +21,8 @@ from fencepost.storage.postgres.private_database import MAX_TABLES_READ_BLINDLY,
 from tests.postgres_proxy.observers import DRIVERS, TIMEOUT_S, fetch
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.slow
+
 STATE = """
 SELECT current_user::text, current_setting('work_mem'), current_setting('shop.tenant', true),
        (SELECT count(*) FROM pg_prepared_statements WHERE from_sql),
