@@ -55,9 +55,12 @@ def _enable_signals() -> None:
         signal.signal(signal.SIGHUP, lambda *_: None)
 
 
-def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:  # noqa: ARG001 - pytest passes it by name
-    """Use two more workers than there are processors, because many tests wait for a server or a lock."""
-    return (os.cpu_count() or 1) + 2
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Use two more workers than there are processors, because many slow tests wait for a server or a lock.
+
+    The quick tests would lose by that, since each worker first imports all tests.
+    """
+    return (os.cpu_count() or 1) + (0 if config.getoption("markexpr") == "not slow" else 2)
 
 
 @pytest.fixture(autouse=True)
